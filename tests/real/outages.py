@@ -91,6 +91,7 @@ class Site(Cluster):
         for node in self.nodes:
             node.formatted = True
             node.settings = ["controller.quorum.voters", f"cluster.nodes={','.join(node.voters.values())}",
+                             "balancer.mode=off",  # the tests choose the replicas and leaders
                              *(setting.format(dir=node.dir) for setting in settings)]
 
     def form(self):

@@ -117,6 +117,12 @@ static void replicate(struct world *w)
     reassign(w, (int32_t[]){1, 2}, 2);
 }
 
+static void begin_balancing(struct world *w)
+{
+    replicate(w);
+    CHECK_EQ(node_alter(w->node, 0, CONFIG_BROKER, "", "balancer.initial.mode", "propose"), 0);
+}
+
 static void move_away_and_back(struct world *w)
 {
     reassign(w, (int32_t[]){2}, 1);
@@ -330,6 +336,7 @@ static const struct work {
     {"_backup_", add_bucket, await_periodic_work, NULL},
     {"C_remote_", make_tiered, tier_and_read, NULL},
     {"_delete_on_disable", make_tiered, try_to_end_tiering, NULL},
+    {"_balancer_", begin_balancing, await_periodic_work, "balancer.interval.ms=1000"},
     {"C_restore_", NULL, ask_for_restore, NULL},
     {"_alter_log_dirs_", add_directory, move_to_other_directory, NULL},
     {"_throttled_rate", replicate, move_away_and_back, NULL},

@@ -1,0 +1,146 @@
+/* The balancer in three simulated nodes. Broker 1 leads the topic t. */
+#include "metadata/balancing.h"
+#include "tests/unit/broker/support/replicated_topic.h"
+
+enum { RATE = 100000, BATCH_RECORDS = 100, BATCHES_AT_RATE = 9 };
+
+struct world {
+    struct three_nodes nodes;
+    struct uuid topic;
+};
+
+static int16_t set_for(struct world *w, const char *broker, const char *name, const char *value)
+{
+    struct IncrementalAlterConfigsRequest *in = wire_in(&w->nodes.requests[0], API_IncrementalAlterConfigs);
+    struct IncrementalAlterConfigsRequest_AlterableConfig c = {.name = SLICE(name), .value = SLICE(value)};
+    struct IncrementalAlterConfigsRequest_AlterConfigsResource r = {CONFIG_BROKER, SLICE(broker), {&c, 1}};
+
+    in->resources.v = &r;
+    in->resources.n = 1;
+    const struct IncrementalAlterConfigsResponse *out = three_nodes_request(&w->nodes, 0, in);
+    return out->responses.v[0].error_code;
+}
+
+static void produce(struct world *w, int batches)
+{
+    for (int i = 0; i < batches; i++)
+        three_nodes_produce(&w->nodes, 0, w->topic, 0, BATCH_RECORDS);
+}
+
+/* t has 40 seconds' worth of records. Only one node has the low rate. */
+static void start(struct world *w, int replicas, int slow_node)
+{
+    const char *own[N] = {"balancer.mode=auto", "balancer.mode=auto", "balancer.mode=auto"};
+
+    own[slow_node] = "balancer.bytes.per.second=100000";
+    three_nodes_init_each(&w->nodes, 1, own);
+    w->topic = three_nodes_topic(&w->nodes, 1, replicas, SETTING_MIN_ISR, "1");
+    produce(w, 40 * BATCHES_AT_RATE);
+    CHECK_EQ(set_for(w, "", "balancer.interval.ms", "500"), 0);
+    CHECK_EQ(set_for(w, "", "balancer.mode", "on"), 0);
+}
+
+static const struct image *image_of(const struct world *w)
+{
+    return control_image(weir_node_control(w->nodes.v[0]));
+}
+
+static bool is_moving(void *arg)
+{
+    const struct world *w = arg;
+
+    return image_partition(image_topic_by_id(image_of(w), w->topic), 0)->n_adding > 0;
+}
+
+static bool has_moved(void *arg)
+{
+    return !is_moving(arg);
+}
+
+static void begin_to_empty(struct world *w, const char *brokers)
+{
+    CHECK_EQ(set_for(w, "", SETTING_BALANCER_LEAVING, brokers), 0);
+    CHECK(sim_run(w->nodes.sim, is_moving, w, 5 * NS_PER_S));
+}
+
+static const int SLOW_NODES[] = {0, 2};
+
+/* The sender and the receiver each keep the rate. The move ends although producers write twice as much, and they never wait for it. */
+TEST_EACH(balancer, a_busy_partition_is_throttled_and_arrives, SLOW_NODES)
+{
+    struct world w;
+    int seconds = 0;
+
+    start(&w, 2, *row);
+    begin_to_empty(&w, "2");
+    for (; is_moving(&w) && seconds < 100; seconds++) {
+        const int64_t began_ms = io_wall_ms(w.nodes.client);
+
+        produce(&w, 2 * BATCHES_AT_RATE);
+        const int64_t took_ms = io_wall_ms(w.nodes.client) - began_ms;
+        CHECK(took_ms < 500);
+        three_nodes_run(&w.nodes, 1000 - took_ms);
+    }
+    CHECK(seconds > 28 && seconds < 45);
+    three_nodes_drop(&w.nodes);
+}
+
+/* The rate doesn't apply to the operator's move. */
+TEST(balancer, the_operators_move_is_not_throttled)
+{
+    struct world w;
+
+    start(&w, 2, 2);
+    CHECK_EQ(three_nodes_reassign(&w.nodes, 0, (struct ids){(int32_t[]){1, 3}, 2}), 0);
+    CHECK(sim_run(w.nodes.sim, has_moved, &w, 3 * NS_PER_S));
+    three_nodes_drop(&w.nodes);
+}
+
+/* A power cut just after the move of a single replica loses nothing: the copy was synced before the original went. */
+TEST(balancer, a_copy_is_on_disk_when_its_move_ends)
+{
+    struct world w;
+
+    start(&w, 1, 1);
+    const int64_t bytes = three_nodes_replica_size(&w.nodes, 0, 0);
+    begin_to_empty(&w, "1,2");
+    CHECK(sim_run(w.nodes.sim, has_moved, &w, 3 * NS_PER_S));
+    weir_node_crash(w.nodes.v[2], SIM_POWER);
+    weir_node_start(w.nodes.v[2]);
+    three_nodes_run(&w.nodes, 10000);
+    CHECK_EQ(three_nodes_replica_size(&w.nodes, 2, 0), bytes);
+    three_nodes_drop(&w.nodes);
+}
+
+/* Every node shows a move, and the active controller its progress. Its entry gives no node new settings. */
+TEST(balancer, a_move_is_shown_and_reconfigures_nothing)
+{
+    struct world w;
+
+    start(&w, 2, 2);
+    begin_to_empty(&w, "2");
+    three_nodes_run(&w.nodes, 3000);
+    for (int i = 0; i < N; i++) {
+        const struct control *c = weir_node_control(w.nodes.v[i]);
+        const struct balancer_state s = balancer_state(control_balancer(c), &w.nodes.requests[0].arena);
+
+        CHECK(s.moves.n == 1 && s.moves.v[0].to == 3 && s.moves.v[0].reason == BALANCE_LEAVING);
+        CHECK_EQ(s.moves.v[0].copied > RATE && s.bytes_left > RATE, i == three_nodes_leader(&w.nodes));
+    }
+    const struct config *before = control_config(weir_node_control(w.nodes.v[0]));
+    three_nodes_run(&w.nodes, 45000);
+    CHECK(!own_moves_text(image_of(&w)).p && control_config(weir_node_control(w.nodes.v[0])) == before);
+    three_nodes_drop(&w.nodes);
+}
+
+/* A setting is refused if it names no brokers, or if its effect would depend on which controller is active. */
+TEST(balancer, senseless_settings_are_refused)
+{
+    struct world w;
+
+    three_nodes_init(&w.nodes, 1);
+    CHECK(set_for(&w, "", SETTING_BALANCER_LEAVING, "4,five") && set_for(&w, "", SETTING_BALANCER_LEAVING, "-1"));
+    CHECK(set_for(&w, "1", "balancer.mode", "on") && set_for(&w, "1", SETTING_BALANCER_MOVES, "v1"));
+    CHECK_EQ(set_for(&w, "1", "balancer.bytes.per.second", "1"), 0);
+    three_nodes_drop(&w.nodes);
+}

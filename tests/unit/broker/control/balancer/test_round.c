@@ -1,0 +1,129 @@
+/* The pure parts of the balancer: its sense of time, and the plan of a round. */
+#include "broker/control/balancer/round.h"
+#include "tests/unit/metadata/cluster_world.h"
+
+enum { SETTLE_MS = 10, REPLACE_MS = 100 };
+
+static enum broker_phase phase_at(struct cluster *c, struct broker_watch *w, int64_t now_ms)
+{
+    (void)watch_set_image(w, c->w.heap, ctl_image(c->w.c), now_ms);
+    return watch_phase(&w->v[0], SETTLE_MS, REPLACE_MS, now_ms);
+}
+
+/* A broker is gone when this controller has seen it down for long. A start that fails doesn't begin that time anew. */
+TEST(balancer_round, a_broker_is_gone_by_the_controllers_own_time)
+{
+    struct broker_watch w = {0};
+    struct cluster c;
+
+    cluster_start(&c);
+    cluster_join(&c, 1, NULL);
+    CHECK_EQ(phase_at(&c, &w, 1000), PHASE_UNSETTLED);
+    CHECK_EQ(phase_at(&c, &w, 1010), PHASE_RUNNING);
+    CHECK(cluster_fence(&c, 1));
+    CHECK_EQ(phase_at(&c, &w, 2000), PHASE_JUST_DOWN);
+    CHECK_OK(cluster_register(&c, 1, NULL, false));
+    CHECK_EQ(phase_at(&c, &w, 2050), PHASE_JUST_DOWN);
+    CHECK_EQ(phase_at(&c, &w, 2099), PHASE_DOWN);
+    CHECK_EQ(phase_at(&c, &w, 2100), PHASE_GONE);
+    CHECK_EQ(watch_phase(&w.v[0], SETTLE_MS, -1, INT32_MAX), PHASE_DOWN);
+    watch_clear(&w, c.w.heap);
+    CHECK_EQ(phase_at(&c, &w, 3000), PHASE_JUST_DOWN);
+    watch_clear(&w, c.w.heap);
+    cluster_stop(&c);
+}
+
+/* The brokers 1 to 3 have all replicas, and 4 is new. */
+static void start(struct cluster *c, int32_t kafka_broker)
+{
+    cluster_start(c);
+    c->kafka_broker = kafka_broker;
+    for (int i = 1; i <= 3; i++)
+        cluster_join(c, i, NULL);
+    CHECK_EQ(cluster_create(c, "t", 24, 3), 0);
+    cluster_join(c, 4, NULL);
+}
+
+static struct round_input input_of(struct cluster *c)
+{
+    static struct DescribeLogDirsResponse_DescribeLogDirsResult dir = {.total_bytes = 1LL << 40, .usable_bytes = 1LL << 40};
+    static const struct DescribeLogDirsResponse DIRS = {.results = {&dir, 1}};
+    static const struct NodeStatusResponse STATUS;
+    struct round_input in = {.image = ctl_image(c->w.c), .mode = BALANCER_ON, .moves_max = 1, .default_min_isr = 2};
+
+    for (int id = 1; id <= 4; id++)
+        *vector_add(&c->w.arena, &in.brokers) = (struct round_broker){.id = id, .dirs = &DIRS, .status = &STATUS};
+    return in;
+}
+
+static const struct {
+    enum balancer_mode mode;
+    const char *setting, *value;
+    int32_t kafka_broker;
+    bool is_damaged;
+    int steps, proposals;
+    const char *pause;
+} BEGINNINGS[] = {{BALANCER_ON, .steps = 1},
+                  {BALANCER_PROPOSE, .proposals = 1},
+                  {.mode = BALANCER_OFF},
+                  {BALANCER_ON, .setting = "balancer.enable", .value = "false"},
+                  {BALANCER_ON, .setting = SETTING_MIN_ISR, .value = "4"},
+                  {BALANCER_ON, .is_damaged = true, .pause = "repaired"},
+                  {BALANCER_ON, .kafka_broker = 2, .pause = "broker 2 runs Kafka"}};
+
+/* A new broker is filled only if the mode, the topic and the other brokers allow it. */
+TEST_EACH(balancer_round, steps_begin_only_where_they_may, BEGINNINGS)
+{
+    struct cluster c;
+
+    start(&c, row->kafka_broker);
+    if (row->setting)
+        cluster_set(&c, CONFIG_TOPIC, "t", row->setting, row->value);
+    const struct listed_replica damaged = {cluster_part(&c, "t", 5)->topic, 5, HEALTH_DAMAGED};
+    struct round_input in = input_of(&c);
+    in.mode = row->mode;
+    in.brokers.v[0].damaged = (struct listed_replicas){&damaged, row->is_damaged};
+    const struct round_plan plan = round_plan(&c.w.arena, &in);
+    CHECK_EQ(plan.decision.steps.n, row->steps);
+    CHECK_EQ(plan.state.proposals.n, row->proposals);
+    CHECK(row->pause ? plan.state.pause && strstr(plan.state.pause, row->pause) : !plan.state.pause);
+    cluster_stop(&c);
+}
+
+static const struct {
+    enum { TARGET, SOURCE, OTHER } who;
+    enum broker_phase phase;
+    bool is_leaving, is_full, is_cancelled;
+} ENDINGS[] = {{TARGET, .phase = PHASE_RUNNING},
+               {TARGET, .phase = PHASE_DOWN},
+               {TARGET, PHASE_GONE, .is_cancelled = true},
+               {TARGET, .is_leaving = true, .is_cancelled = true},
+               {TARGET, .is_full = true, .is_cancelled = true},
+               {SOURCE, .phase = PHASE_GONE},
+               {OTHER, .phase = PHASE_DOWN},
+               {OTHER, PHASE_GONE, .is_cancelled = true}};
+
+/* A move is cancelled only if it can't end, or is in the way of a replacement. */
+TEST_EACH(balancer_round, only_a_hopeless_move_is_cancelled, ENDINGS)
+{
+    const struct NodeStatusResponse status = {.full_log_dirs = {&SLICE("/data"), row->is_full}};
+    struct balancing_done done = {0};
+    struct cluster c;
+
+    start(&c, 0);
+    struct round_input in = input_of(&c);
+    struct round_plan plan = round_plan(&c.w.arena, &in);
+    cluster_call(&c, decide_balancing, &plan.decision, &done, 0);
+    const int32_t from = done.begun.v[0].from, id = row->who == TARGET ? 4 : row->who == SOURCE ? from : from % 3 + 1;
+    if (row->phase >= PHASE_DOWN)
+        CHECK(cluster_fence(&c, id));
+    if (row->is_leaving)
+        cluster_set(&c, CONFIG_BROKER, "", SETTING_BALANCER_LEAVING, "4");
+    in = input_of(&c);
+    in.brokers.v[id - 1].phase = row->phase;
+    in.brokers.v[id - 1].status = &status;
+    plan = round_plan(&c.w.arena, &in);
+    cluster_call(&c, decide_balancing, &plan.decision, &done, 0);
+    CHECK(done.begun.n == 1 && done.cancelled.n == row->is_cancelled);
+    cluster_stop(&c);
+}

@@ -84,6 +84,8 @@ void describe_producers(struct request *r)
 
 /* ---- DescribeLogDirs ---- */
 
+enum { STEP_PARTITIONS = 2000 }; /* the balancer asks for all of them, again and again */
+
 struct replica_info {
     struct slice topic;
     int32_t index;
@@ -96,7 +98,9 @@ struct replica_info {
 /* The results of one loop. */
 struct found_list {
     struct shard *shard;
-    struct msg loaded;
+    struct msg next_step;
+    struct slice topic; /* with `index`: where that step begins */
+    int32_t index;
     bool loading; /* a replica's size isn't known yet */
     VECTOR(struct replica_info) replica_info;
 };
@@ -177,23 +181,35 @@ static void load_replica(struct store *st, const struct image_topic *t, int32_t 
     list->loading |= store_load_for_locate(st, t, index);
 }
 
-static void visit_replicas(struct found_list *list, void (*visit)(struct store *, const struct image_topic *,
+/* Works in steps. true: it has visited the last one, and begins anew at the next call. */
+static bool visit_replicas(struct found_list *list, void (*visit)(struct store *, const struct image_topic *,
                                                                   int32_t, struct found_list *))
 {
     const struct log_dirs_call *c = list->shard->scatter->state;
     struct serving_loop *owner = list->shard->owner;
-    struct image_topics topics = image_topics_from(owner->image, SLICE_NULL);
+    struct image_topics topics = image_topics_from(owner->image, list->topic);
     const struct image_topic *t;
     const struct image_partition *p;
+    int seen = 0;
 
     while ((t = image_topics_next(&topics))) {
-        struct image_partitions all = image_partitions_from(t, 0);
-        while ((p = image_partitions_next(&all)))
-            if (partition_loop(owner->node, t->name, partition_index(p)) == owner &&
-                ids_has(partition_replicas(p), owner->node->id) &&
+        struct image_partitions all =
+            image_partitions_from(t, slice_eq(t->name, list->topic) ? list->index : 0);
+
+        while ((p = image_partitions_next(&all))) {
+            if (seen++ == STEP_PARTITIONS) {
+                list->topic = arena_copy(&list->shard->arena, t->name);
+                list->index = partition_index(p);
+                return false;
+            }
+            if (ids_has(partition_replicas(p), owner->node->id) &&
+                partition_loop(owner->node, t->name, partition_index(p)) == owner &&
                 is_partition_requested(c->in, t->name, partition_index(p)))
                 visit(owner->store, t, partition_index(p), list);
+        }
     }
+    list->topic = SLICE_NULL;
+    return true;
 }
 
 /* Adds the total and free space of each directory. Only the first serving loop does this. */
@@ -219,13 +235,29 @@ static void add_space(const struct serving_loop *owner, struct log_dirs_call *c)
 
 static void describe_loaded_replicas(struct msg *call)
 {
-    struct found_list *list = container_of(call, struct found_list, loaded);
+    struct found_list *list = container_of(call, struct found_list, next_step);
     struct shard *shard = list->shard;
 
-    visit_replicas(list, add_replica);
+    if (!visit_replicas(list, add_replica)) {
+        loop_post(shard->owner->loop, call, describe_loaded_replicas);
+        return;
+    }
     if (shard->owner->index == 0)
         add_space(shard->owner, shard->scatter->state);
     shard_return(shard);
+}
+
+static void load_replicas(struct msg *call)
+{
+    struct found_list *list = container_of(call, struct found_list, next_step);
+    struct serving_loop *owner = list->shard->owner;
+
+    if (!visit_replicas(list, load_replica))
+        loop_post(owner->loop, call, load_replicas);
+    else if (list->loading)
+        store_await_loads(owner->store, call);
+    else
+        loop_return(call);
 }
 
 static void describe_loop_replicas(struct shard *shard)
@@ -233,12 +265,7 @@ static void describe_loop_replicas(struct shard *shard)
     struct found_list *list = shard->state;
 
     list->shard = shard;
-    visit_replicas(list, load_replica);
-    call_begin(shard->owner->loop, &list->loaded, describe_loaded_replicas);
-    if (list->loading)
-        store_await_loads(shard->owner->store, &list->loaded);
-    else
-        loop_return(&list->loaded);
+    load_replicas(call_begin(shard->owner->loop, &list->next_step, describe_loaded_replicas));
 }
 
 static int compare_locations(const void *a, const void *b)

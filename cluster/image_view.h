@@ -3,7 +3,7 @@
 #include "cluster/view.h"
 #include "metadata/image.h"
 
-struct view_broker image_view_broker(const struct image *image,
-                                     int32_t id); /* only the id, if it isn't registered */
+/* Only the id, if it isn't registered. */
+struct view_broker image_view_broker(const struct image *image, int32_t id);
 struct view_partition image_view_partition(struct arena *a, const struct image_topic *t,
                                            const struct image_partition *p, int min_isr);

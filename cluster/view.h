@@ -149,8 +149,8 @@ int64_t view_partition_size(const struct view_partition *p);
 const struct view_replica *view_replica(const struct view_partition *p, int32_t broker);
 /* True if that broker reports an error in the replica's files. It needs view_add_status(). */
 bool view_replica_is_offline(const struct view *v, const struct view_partition *p, int32_t broker);
-int view_count_settled(
-    const struct view_partition *p); /* its replicas, without those that a move is adding */
+/* Its replicas, without those that a move is adding. */
+int view_count_settled(const struct view_partition *p);
 int view_count_in_sync(const struct view_partition *p); /* the size of its ISR */
 /* Adds a broker's directories and the sizes of its replicas. The view points into `out` afterwards. NULL: the broker is silent. */
 void view_add_dirs(struct arena *a, struct view *v, struct view_broker *b,

@@ -38,7 +38,6 @@ enum err dial_load_credentials(struct node *node, const struct config *c, char *
     err = dial_read_credentials(node, c, DIAL_BROKERS, why, why_size, &node->to_brokers);
     if (!err || config_is_broker(c))
         return err;
-    node->to_brokers = NULL;
     TRACE(node->io, controller_lacks_login, why);
     return E_OK;
 }

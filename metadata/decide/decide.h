@@ -71,8 +71,8 @@ struct api_error placer_new(const struct image *tip, struct ctl_out *o, int repl
 /* Chooses the replicas of the next partition, the leader first. */
 void placer_next(struct placer *p, int32_t *replicas);
 struct placer *placer_copy(const struct placer *p, struct arena *a); /* a copy that is kept between steps */
-bool broker_takes_replicas(const struct image *tip,
-                           const struct image_broker *b);   /* not cordoned or leaving */
+/* Not cordoned or leaving. */
+bool broker_takes_replicas(const struct image *tip, const struct image_broker *b);
 bool broker_is_active(const struct image *tip, int32_t id); /* registered, unfenced, not shutting down */
 /* Writes the record of a new partition. Its ISR has the healthiest replicas on active brokers. false: there are none. */
 bool partition_emit(const struct image *tip, struct ctl_out *o, struct uuid topic, int32_t index,

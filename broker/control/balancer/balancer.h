@@ -23,6 +23,6 @@ struct balancer *balancer_new(const struct balancer_options *options);
 /* Call it with each image that has been published to the loops. */
 void balancer_set_image(struct balancer *b, struct image *image, const struct config *config);
 void balancer_set_active(struct balancer *b, bool leads);
-void balancer_stop(struct balancer *b,
-                   struct msg *call);   /* returns `call` when it uses no other loop any more */
+/* Returns `call` when it uses no other loop any more. */
+void balancer_stop(struct balancer *b, struct msg *call);
 void balancer_drop(struct balancer *b); /* after its decision has ended */

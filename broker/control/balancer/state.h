@@ -22,8 +22,8 @@ struct balancer_move {
 struct balancer_state {
     enum balancer_mode mode;
     VECTOR(struct balancer_move) moves; /* in progress */
-    bool
-        has_plan; /* this node is the active controller, and has finished a round. Otherwise the rest is empty */
+    /* This node is the active controller, and has finished a round. Otherwise the rest is empty. */
+    bool has_plan;
     VECTOR(struct balancer_move) proposals; /* with BALANCER_PROPOSE: the first steps */
     int steps_left;                         /* with the moves in progress */
     int64_t bytes_left;

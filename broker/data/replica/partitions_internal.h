@@ -269,6 +269,6 @@ void move_init_partition(struct partition *p);
 void move_apply_metadata(struct partition *p, const struct image_topic *topic,
                          const struct image_partition *ip, int32_t min_isr);
 void move_note_leader_end(struct partition *p, int64_t end);
-bool move_is_joining(
-    const struct partition *p); /* a reassignment adds this replica, and it isn't in the ISR */
+/* A reassignment adds this replica, and it isn't in the ISR. */
+bool move_is_joining(const struct partition *p);
 bool move_is_balancers_copy(const struct partition *p); /* a move of the balancer adds this replica */

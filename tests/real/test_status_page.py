@@ -115,6 +115,15 @@ def test_a_restarted_broker_is_ready_when_it_has_caught_up(tmp_path):
     until("it is in sync", lambda: 2 in clients.partitions(first, "behind")[0].isrs)
     assert clients.partitions(first, "moved")[0].isrs == [1] and clients.partitions(first, "leaderless")[0].leader == -1
 
+    first.weir("configs", "--alter", "--topic", "behind", "--add-config", f"{throttled}=*")
+    restarted.pause()
+    until("it is fenced", lambda: 2 not in clients.broker_ids(first))
+    for _ in range(30):
+        producer.produce("behind", bytes(500_000))
+    assert producer.flush(LIMIT) == 0
+    restarted.resume()
+    until("it has to catch up again", lambda: readiness(restarted).startswith("503 This broker is catching up"))
+
 
 @pytest.mark.parametrize("voters", ["fixed", pytest.param("dynamic", marks=pytest.mark.soak)])
 def test_a_voter_with_a_new_disk_is_ready_and_healthy_only_when_it_votes(tmp_path, voters):

@@ -93,6 +93,19 @@ def test_the_guide_works_and_the_status_shows_the_moves_without_a_warning(tmp_pa
     cluster.stop()
 
 
+def test_moves_that_begin_and_end_while_the_status_is_read_are_no_findings(tmp_path):
+    def is_at_rest():
+        status = cluster.json("status")
+        assert not [finding for finding in status["findings"] if "being moved" in finding["what"]]
+        return status["balancer"]["stepsLeft"] == 0 and len(holders(cluster)) == 5
+
+    cluster = make_cluster(tmp_path, COMBINED, BROKER, BROKER, BROKER, BROKER).start()
+    clients.create_topic(cluster, "orders", assignment=[[1, 2]] * 60)
+    configure(cluster, "balancer.mode=on")
+    until("it rests", is_at_rest)
+    cluster.stop()
+
+
 def test_a_shrink_is_refused_or_taken_back_without_harm(tmp_path):
     cluster = make_cluster(tmp_path, BROKER, COMBINED, BROKER).start()
     first = cluster.node(1)

@@ -242,8 +242,42 @@ static void moves_fill(struct tool *t, struct view *v, const struct ListPartitio
         }
 }
 
-/* Adds the moves to a view that has its partitions, and returns the last call. A move that ends between the two requests isn't listed,
- * and its partition would seem to have an extra replica out of sync. So the partitions are read once more. */
+static struct ids brokers_of(struct tool *t, const struct view_partition *p)
+{
+    int32_t *v = arena_alloc(session_arena(t), ((size_t)p->n + 1) * sizeof(*v));
+
+    for (int i = 0; i < p->n; i++)
+        v[i] = p->v[i].broker;
+    return (struct ids){v, p->n};
+}
+
+/* Brings `p` up to date if its replicas have changed between two reads. A new replica that is out of sync belongs to a move, even
+ * if that wasn't listed. Each such replica of the balancer's replaces the last one. */
+static void follow_change(struct tool *t, const struct view *v, struct view_partition *p,
+                          const struct view_partition *before, const struct view_partition *after)
+{
+    const struct ids brokers = brokers_of(t, after);
+    bool has_new = false;
+
+    if (ids_equal(brokers_of(t, before), brokers))
+        return;
+    const bool is_as_listed = ids_equal(brokers_of(t, p), brokers);
+    set_replicas(t, p, brokers);
+    p->leader = after->leader;
+    for (int i = 0; i < p->n; i++) {
+        struct view_replica *r = &p->v[i];
+
+        r->in_sync = after->v[i].in_sync;
+        if (is_as_listed)
+            continue;
+        r->adding = !r->in_sync && !view_replica(before, r->broker);
+        r->removing = has_new && !r->adding && i == p->n - 1 && view_balances_itself(v);
+        has_new |= r->adding;
+    }
+}
+
+/* Adds the moves to a view that has its partitions, and returns their call, or one that has failed. Moves begin and end between the
+ * requests, and their partitions would seem to have a replica out of sync. So the partitions are read once more. */
 static const struct client_call *moves_read(struct tool *t, struct client_route from, struct view *v)
 {
     const struct client_call *call = list_reassignments(t, from);
@@ -252,17 +286,17 @@ static const struct client_call *moves_read(struct tool *t, struct client_route 
 
     if (failed)
         return failed;
-    for (const struct view_partition *now = later.partitions; now < later.partitions + later.n_partitions;
-         now++) {
-        struct view_partition *p = view_partition(v, now->topic, now->id);
-
-        if (!p || p->n <= now->n)
-            continue;
-        p->leader = now->leader;
-        p->v = now->v;
-        p->n = now->n;
-    }
+    const struct view_partition *before =
+        (const void *)arena_copy(session_arena(t),
+                                 slice_of(v->partitions, (size_t)v->n_partitions * sizeof(*before)))
+            .p;
     moves_fill(t, v, call->out);
+    for (int i = 0; i < v->n_partitions; i++) {
+        const struct view_partition *after = view_partition(&later, before[i].topic, before[i].id);
+
+        if (after)
+            follow_change(t, v, &v->partitions[i], &before[i], after);
+    }
     return call;
 }
 

@@ -70,8 +70,11 @@ static void list_with_balancer(const struct image *tip, const void *in, void *ou
     const struct listing *listing = in;
     struct ListPartitionReassignmentsResponse *response = out;
 
-    decide_list_reassignments(tip, listing->request, response, o);
-    if (listing->request->with_balancer)
+    /* The balancer reports committed moves. A newer one in the list would seem to be the operator's. */
+    const struct image *committed =
+        listing->request->with_balancer ? control_image(listing->node->control) : NULL;
+    decide_list_reassignments(committed ?: tip, listing->request, response, o);
+    if (committed)
         response->balancer = balancer_report(listing->node, o->arena);
 }
 

@@ -13,8 +13,8 @@ struct membership {
     bool is_growing;    /* cluster.growing */
 };
 bool membership_read(struct tool *t, struct membership *out); /* needs no active controller */
-bool membership_set_leaving(struct tool *t, struct ids brokers,
-                            bool is_leaving); /* other brokers stay as they are */
+/* Other brokers stay as they are. */
+bool membership_set_leaving(struct tool *t, struct ids brokers, bool is_leaving);
 bool membership_set_growing(struct tool *t, bool is_growing);
 /* A broker that is leaving may have been unregistered by the balancer already. Its id is free for a new broker afterwards. */
 bool membership_unregister(struct tool *t, int32_t broker, bool is_leaving);

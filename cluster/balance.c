@@ -9,7 +9,7 @@ enum {
 };
 
 static const struct tolerance AT_REST = {
-    .percent = 10, .bytes = 256 << 20, .chance = {[BYTES] = 1, [REPLICAS] = 1}};
+    .percent = 10, .bytes = 256 << 20, .chance = {[BYTES] = 2, [REPLICAS] = 1}};
 static const struct tolerance UNDER_WAY = {.percent = 5, .bytes = 128 << 20, .chance = {[BYTES] = 0.1}};
 
 const char *balance_reason_text(enum balance_reason reason)
@@ -172,27 +172,6 @@ static const char *pursue_goals(struct draft *d, const struct balance_input *in)
 
 /* ---- its first steps ---- */
 
-/* Of the first moves for this reason, the one whose sender and receiver have the fewest copies. NULL: there is none. */
-static struct planned_move *choose_move(const struct draft *d, enum balance_reason reason, int64_t choices)
-{
-    struct planned_move *best = NULL;
-    int fewest = INT32_MAX;
-
-    for (int i = 0; i < d->moves.n && choices > 0 && fewest > 0; i++) {
-        struct planned_move *move = &d->moves.v[i];
-
-        if (!move->is_ready || move->reason != reason)
-            continue;
-        const int copies = move->to->copies + draft_candidate(d, move->part->seen->leader)->copies;
-        if (copies < fewest) {
-            best = move;
-            fewest = copies;
-        }
-        choices--;
-    }
-    return best;
-}
-
 static struct balance_step begin_move(struct draft *d, struct planned_move *move)
 {
     const struct view_partition *p = move->part->seen;
@@ -200,27 +179,50 @@ static struct balance_step begin_move(struct draft *d, struct planned_move *move
 
     for (int i = 0; i < p->n; i++)
         replicas[i] = i == move->at ? move->to->broker->id : p->v[i].broker;
-    move->is_ready = false;
     move->to->copies++;
-    draft_candidate(d, p->leader)->copies++;
+    move->sender->copies++;
     return (struct balance_step){
         p, replicas, p->v[move->at].broker, move->to->broker->id, move->part->size, move->reason};
+}
+
+static int count_copies(const struct planned_move *move)
+{
+    return move->sender->copies + move->to->copies;
+}
+
+/* Of the first moves for this reason, begins those whose senders and receivers are the least busy. */
+static void add_copies(struct draft *d, struct balance_round *round, enum balance_reason reason,
+                       int copies_max)
+{
+    VECTOR(struct planned_move) first = {0};
+
+    for (int i = 0; i < d->moves.n && first.n / CHOICES_PER_COPY < copies_max; i++)
+        if (d->moves.v[i].is_ready && d->moves.v[i].reason == reason)
+            *vector_add(d->a, &first) = d->moves.v[i];
+    while (first.n > 0 && round->steps.n < copies_max) {
+        int best = 0;
+
+        for (int i = 1, fewest = count_copies(first.v); i < first.n; i++)
+            if (count_copies(&first.v[i]) < fewest) {
+                best = i;
+                fewest = count_copies(&first.v[i]);
+            }
+        *vector_add(d->a, &round->steps) = begin_move(d, &first.v[best]);
+        vector_remove(&first, best, 1);
+    }
 }
 
 struct balance_round balance_next(struct arena *a, const struct balance_input *in)
 {
     struct draft d = draft_begin(a, in->view, in->leaving, NEGLIGIBLE_BYTES);
     struct balance_round round = {.pause = pursue_goals(&d, in)};
-    const int64_t choices = (int64_t)CHOICES_PER_COPY * in->copies_max;
 
     round.obstacle = d.obstacle;
     round.steps_left = d.moves.n;
     for (int i = 0; i < d.moves.n; i++)
         round.bytes_left += d.moves.v[i].part->size;
     for (enum balance_reason reason = 0; reason < BALANCE_LEADERS; reason++)
-        for (struct planned_move *move;
-             round.steps.n < in->copies_max && (move = choose_move(&d, reason, choices));)
-            *vector_add(a, &round.steps) = begin_move(&d, move);
+        add_copies(&d, &round, reason, in->copies_max);
     for (const struct planned *p = d.parts; p < d.parts + d.n_parts; p++) {
         if (!p->is_changed || p->topic->is_copied || p->v[0].seen == p->seen->v)
             continue;

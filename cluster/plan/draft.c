@@ -1,7 +1,7 @@
 /* Builds a draft from a view, and keeps its sums right while replicas move. */
 #include "cluster/plan/draft.h"
 
-enum { NEGLIGIBLE_FRACTION = 32 /* of the mean size of a replica */, SIZE_CLASSES = 65 };
+enum { NEGLIGIBLE_FRACTION = 64 /* of the mean size of a replica */, SIZE_CLASSES = 65 };
 
 static const struct view_broker UNREGISTERED = {.id = -1, .fenced = true};
 
@@ -130,7 +130,7 @@ struct draft draft_begin(struct arena *a, const struct view *v, struct ids leavi
 
     for (int i = 0; i < v->n_partitions; i++)
         n_replicas += (size_t)v->partitions[i].n;
-    d.size_max = INT64_MAX / 128 / ((int64_t)n_replicas + v->n_brokers);
+    d.size_max = INT64_MAX / 8 / ((int64_t)n_replicas + v->n_brokers);
     add_candidates(&d, leaving);
     d.parts = arena_alloc(a, ((size_t)v->n_partitions + 1) * sizeof(*d.parts));
     struct planned_replica *replicas = arena_alloc(a, n_replicas * sizeof(*replicas));
@@ -201,7 +201,8 @@ void draft_move(struct draft *d, struct planned *p, int at, struct candidate *to
     const bool follows_others =
         p->is_changed || (reason == BALANCE_SHARE && (from.on->has_taken || to->has_given));
 
-    *vector_add(d->a, &d->moves) = (struct planned_move){p, to, at, reason, surely_fits && !follows_others};
+    *vector_add(d->a, &d->moves) = (struct planned_move){p,      draft_candidate(d, p->seen->leader), to, at,
+                                                         reason, surely_fits && !follows_others};
     if (source)
         source->outgoing += draft_limit_size(d, from.seen->size);
     planned_count(p, -1);

@@ -4,7 +4,7 @@
  * Loop:   any.
  * Memory: from the draft's arena.
  * Always: 1. a move in progress counts as finished
- *         2. sizes are limited, so that a hundred times their sum doesn't overflow
+ *         2. sizes are limited, so that eight times their sum doesn't overflow
  *         3. no move counts on space that another move has yet to free */
 #pragma once
 #include "cluster/balance.h"
@@ -69,8 +69,8 @@ struct planned {
 
 struct planned_move {
     struct planned *part;
-    struct candidate *to;
-    int at; /* the index of the replica */
+    struct candidate *sender, *to; /* the leader sends the copy */
+    int at;                        /* the index of the replica */
     enum balance_reason reason;
     bool is_ready; /* it is right even if the moves before it never happen */
 };

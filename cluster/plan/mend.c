@@ -84,13 +84,18 @@ void mend_replace_replica(struct draft *d, struct planned *p, int at)
         d->obstacle = explain_no_broker(d, p, at);
 }
 
+static bool is_to_be_emptied(const struct candidate *c)
+{
+    return (c->leaves || c->is_gone) && !c->keeps_replicas;
+}
+
 /* Replaces the replicas on those brokers to be emptied that are up, or on those that are down. */
 static void replace_replicas(struct draft *d, struct planned *p, bool is_up)
 {
     for (int at = 0; at < p->n; at++) {
         const struct candidate *c = p->v[at].on;
 
-        if (!(c->leaves || c->is_gone) || c->keeps_replicas || c->is_up != is_up)
+        if (!is_to_be_emptied(c) || c->is_up != is_up)
             continue;
         if (p->freedom >= FOR_EMPTYING)
             mend_replace_replica(d, p, at);
@@ -103,7 +108,11 @@ static void replace_replicas(struct draft *d, struct planned *p, bool is_up)
 
 void mend_empty_brokers(struct draft *d)
 {
-    for (int i = 0; i < d->n_parts; i++) {
+    bool has_work = false;
+
+    for (const struct candidate *c = d->candidates; c <= d->candidates + d->n_candidates; c++)
+        has_work |= is_to_be_emptied(c) && c->load[REPLICAS] > 0;
+    for (int i = 0; i < d->n_parts && has_work; i++) {
         replace_replicas(d, d->by_size[i], false); /* first the copy that the partition lacks */
         replace_replicas(d, d->by_size[i], true);
     }
@@ -157,7 +166,7 @@ static const struct candidate *find_full_broker(const struct draft *d, int perce
             const struct disk *disk = c->disk_of_dir[i];
 
             if (disk && disk->logs > disk->outgoing &&
-                (disk->used - disk->outgoing) * 100 >= disk->total * percent)
+                disk->used - disk->outgoing >= disk->total * percent / 100)
                 return c;
         }
     return NULL;

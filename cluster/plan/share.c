@@ -114,8 +114,8 @@ static void begin_searches(struct market *m, const struct tolerance *tolerance)
 
 static int64_t tolerated_gap(const struct market *m, enum measure k)
 {
-    const int64_t gap = m->d->mean[k] * m->tolerance->percent / 100,
-                  least = k == BYTES ? m->tolerance->bytes : 1;
+    const int64_t gap = (int64_t)((double)m->d->mean[k] * m->tolerance->percent / 100);
+    const int64_t least = k == BYTES ? m->tolerance->bytes : 1;
 
     return gap > least ? gap : least;
 }
@@ -170,8 +170,9 @@ static bool meets_demand(const struct market *m, const struct pair *pair, const 
 
     if (demand == NARROWS_GAP)
         return true;
+    /* Half of the lack stays for smaller replicas, or a new broker would collect all the giants. */
     if (surplus > 0 && lack > 0 &&
-        p->weight > (surplus < lack ? surplus : lack) + tolerated_gap(m, BYTES) / 2)
+        p->weight > (surplus < lack / 2 ? surplus : lack / 2) + tolerated_gap(m, BYTES) / 2)
         return false;
     if (p->topic->n_parts == 1)
         return true;
@@ -207,6 +208,8 @@ static const struct offer *find_offer(struct market *m, const struct pair *pair)
         for (int i = s->next, n = giver->n_offers; i < n; i++) {
             const struct offer *o = &giver->offers[for_bytes ? i : n - 1 - i];
 
+            if (for_bytes ? o->weight < least / 2 : o->weight / 2 > most)
+                break; /* the rest is no better */
             if ((o->barred_racks & rack) || o->weight < least || o->weight > most || !is_possible(pair, o))
                 continue;
             if (meets_demand(m, pair, o->part, s->demand)) {

@@ -1,0 +1,498 @@
+/* Rounds of balance_next() on made-up clusters. Every step of every test is checked against the invariants of balance.h. */
+#include "cluster/balance.h"
+#include "cluster/plan.h"
+#include "tests/check.h"
+#include <stdlib.h>
+
+enum { BROKERS_MAX = 12, PARTITIONS_MAX = 600, REPLICAS_MAX = 4 };
+#define MB       INT64_C(1000000)
+#define GB       (1000 * MB)
+#define IDS(...) ((struct ids){(int32_t[]){__VA_ARGS__}, sizeof((int32_t[]){__VA_ARGS__}) / sizeof(int32_t)})
+
+/* A broker's id is its index. */
+struct world {
+    struct arena arena;
+    struct test_random random;
+    const char *racks;
+    struct view view;
+    struct balance_input in;
+    struct view_broker brokers[BROKERS_MAX];
+    struct view_dir dirs[BROKERS_MAX][2];
+    struct view_partition partitions[PARTITIONS_MAX];
+    struct view_replica replicas[PARTITIONS_MAX][REPLICAS_MAX];
+    int copies;
+};
+
+/* One letter for each broker's rack; '-': none. */
+static struct world *world_new(const char *racks, int64_t disk)
+{
+    struct heap *heap = heap_new(true);
+    struct world *w = heap_alloc(heap, sizeof(*w));
+
+    arena_init(&w->arena, heap, SIZE_MAX);
+    w->racks = racks;
+    w->view =
+        (struct view){.brokers = w->brokers, .n_brokers = (int)strlen(racks), .partitions = w->partitions};
+    w->in = (struct balance_input){.view = &w->view, .copies_max = 4};
+    for (int i = 0; racks[i]; i++) {
+        w->brokers[i] = (struct view_broker){
+            .id = i, .rack = slice_of(racks + i, racks[i] != '-'), .dirs = w->dirs[i], .n_dirs = 1};
+        w->dirs[i][0] = (struct view_dir){.path = SLICE("/a"), .total = disk, .usable = disk};
+        w->dirs[i][1] = (struct view_dir){.path = SLICE("/b"), .total = disk, .usable = disk};
+    }
+    return w;
+}
+
+static void world_drop(struct world *w)
+{
+    heap_drop(w->arena.heap);
+}
+
+static int below(struct world *w, int n)
+{
+    return (int)test_random_below(&w->random, (uint64_t)n);
+}
+
+static void resize(struct world *w, struct view_partition *p, int64_t size)
+{
+    for (int i = 0; i < p->n; i++) {
+        w->dirs[p->v[i].broker][0].usable -= size - p->v[i].size;
+        p->v[i].size = size;
+    }
+}
+
+/* Adds partitions to a topic. Topics are the letters from 'a' to 'z', and come in their order. */
+static void add(struct world *w, int topic, int count, int64_t size, struct ids brokers)
+{
+    while (count-- > 0) {
+        const int id = w->view.n_partitions++;
+
+        w->partitions[id] =
+            (struct view_partition){.topic = slice_of(&"abcdefghijklmnopqrstuvwxyz"[topic - 'a'], 1),
+                                    .id = id,
+                                    .leader = brokers.v[0],
+                                    .v = w->replicas[id],
+                                    .n = brokers.n};
+        for (int i = 0; i < brokers.n; i++)
+            w->replicas[id][i] =
+                (struct view_replica){.broker = brokers.v[i], .in_sync = true, .dir = SLICE("/a")};
+        resize(w, &w->partitions[id], size);
+    }
+}
+
+static void stop(struct world *w, int32_t broker)
+{
+    w->brokers[broker].fenced = true;
+    for (struct view_partition *p = w->partitions; p < w->partitions + w->view.n_partitions; p++) {
+        p->leader = -1;
+        for (int i = p->n - 1; i >= 0; i--) {
+            p->v[i].in_sync &= p->v[i].broker != broker;
+            p->leader = p->v[i].in_sync ? p->v[i].broker : p->leader;
+        }
+    }
+}
+
+/* Topic 0: of all topics. */
+static struct load load_of(const struct world *w, int32_t broker, int topic)
+{
+    struct load load = {0};
+
+    for (const struct view_partition *p = w->partitions; p < w->partitions + w->view.n_partitions; p++)
+        if ((!topic || p->topic.p[0] == topic) && view_replica(p, broker)) {
+            load.bytes += p->v[0].size;
+            load.replicas++;
+            load.leaders += p->v[0].broker == broker;
+        }
+    return load;
+}
+
+static int count_racks(const struct world *w, const struct view_partition *p)
+{
+    unsigned bits = 0;
+
+    for (int i = 0; i < p->n; i++)
+        bits |= 1u << (w->racks[p->v[i].broker] == '-' ? 8 + p->v[i].broker : w->racks[p->v[i].broker] - 'a');
+    return __builtin_popcount(bits);
+}
+
+static void take_step(struct world *w, const struct balance_step *s)
+{
+    struct view_partition *p = &w->partitions[s->partition->id];
+    const int racks = count_racks(w, p);
+    const int64_t size = p->v[0].size;
+    struct view_replica after[REPLICAS_MAX];
+
+    CHECK(p->leader >= 0 && !view_replica(p, s->to));
+    resize(w, p, 0);
+    for (int i = 0; i < p->n; i++) {
+        const struct view_replica *r = &p->v[i], *kept = view_replica(p, s->replicas[i]);
+
+        CHECK(!r->adding && !r->removing && !r->in_repair);
+        CHECK(replicas_contain(s->replicas, p->n, r->broker) == (r->broker != s->from));
+        CHECK(kept || s->replicas[i] == s->to);
+        if (w->brokers[r->broker].fenced && !ids_has(w->in.gone, r->broker) &&
+            !ids_has(w->in.leaving, r->broker))
+            CHECK_EQ(s->replicas[i], r->broker);
+        after[i] = kept ? *kept : (struct view_replica){.broker = s->to, .in_sync = true, .dir = SLICE("/a")};
+    }
+    memcpy(p->v, after, (size_t)p->n * sizeof(*after));
+    resize(w, p, size);
+    for (int i = p->n - 1; i >= 0; i--)
+        p->leader = p->v[i].in_sync ? p->v[i].broker : p->leader;
+    CHECK(count_racks(w, p) >= racks);
+    if (s->to < 0)
+        return;
+    w->copies++;
+    CHECK(!w->brokers[s->to].fenced && !ids_has(w->in.leaving, s->to));
+    CHECK(w->dirs[s->to][0].usable >= w->dirs[s->to][0].total / 10);
+}
+
+static struct balance_round next(struct world *w)
+{
+    arena_reset(&w->arena);
+    return balance_next(&w->arena, &w->in);
+}
+
+static struct balance_round run_round(struct world *w)
+{
+    const struct balance_round round = next(w);
+    const int before = w->copies;
+
+    for (int i = 0; i < round.steps.n; i++)
+        take_step(w, &round.steps.v[i]);
+    CHECK(w->copies - before <= w->in.copies_max);
+    CHECK((round.steps.n > 0) == (round.steps_left > 0));
+    w->in.is_under_way = round.steps_left > 0;
+    return round;
+}
+
+static struct balance_round settle(struct world *w)
+{
+    for (int rounds = 0; run_round(w).steps.n > 0; rounds++)
+        CHECK(rounds < 10 + 6 * w->view.n_partitions);
+    const struct balance_round round = next(w);
+    CHECK_EQ(round.steps.n, 0);
+    return round;
+}
+
+static const int64_t UNITS[] = {0, 1000, GB};
+
+/* New brokers get their share of each topic's replicas and leaders, whatever the sizes, and nothing is copied twice. */
+TEST_EACH(balance, new_brokers_get_a_share_of_each_topic, UNITS)
+{
+    struct world *w = world_new("-----", 10000 * GB);
+
+    for (int i = 0; i < 4; i++)
+        add(w, 'a' + i, 10, *row << i, IDS(0, 1, 2));
+    settle(w);
+    CHECK(w->copies <= 48);
+    for (int broker = 0; broker < 5; broker++)
+        for (int topic = 'a'; topic <= 'd'; topic++) {
+            CHECK(abs(load_of(w, broker, topic).replicas - 6) <= 1);
+            CHECK_EQ(load_of(w, broker, topic).leaders, 2);
+        }
+    world_drop(w);
+}
+
+/* Racks come before even bytes: the only broker of a rack gets every partition, and the others share the rest. */
+TEST(balance, unequal_racks_are_mended)
+{
+    struct world *w = world_new("aaab", 1000 * GB);
+
+    add(w, 'a', 12, GB, IDS(0, 1));
+    CHECK_EQ(next(w).steps.v[0].reason, BALANCE_RACKS);
+    settle(w);
+    for (int i = 0; i < 4; i++)
+        CHECK_EQ(load_of(w, i, 0).replicas, i < 3 ? 4 : 12);
+    world_drop(w);
+}
+
+/* The balancer doesn't empty the last broker of a rack, and says why. `weir drain` does. */
+TEST(balance, only_a_drain_gives_up_a_rack)
+{
+    struct world *w = world_new("aab", 1000 * GB);
+
+    add(w, 'a', 1, GB, IDS(0, 2));
+    w->in.leaving = IDS(2);
+    CHECK(strstr(settle(w).obstacle, "fewer racks"));
+    CHECK_EQ(plan_drain(&w->arena, &w->view, IDS(2)).fewer_racks, 1);
+    world_drop(w);
+}
+
+/* Brokers that could each be drained alone can't be drained together if the rest lacks the space. */
+TEST(balance, a_drain_of_several_brokers_counts_them_all)
+{
+    struct world *w = world_new("---", 100 * GB);
+
+    add(w, 'a', 5, 10 * GB, IDS(1));
+    add(w, 'a', 5, 10 * GB, IDS(2));
+    CHECK(!plan_drain(&w->arena, &w->view, IDS(2)).why);
+    CHECK(strstr(plan_drain(&w->arena, &w->view, IDS(1, 2)).why, "free space"));
+    world_drop(w);
+}
+
+/* Even an uneven cluster waits while a broker is down, has just started, and catches up. */
+TEST(balance, a_restart_pauses)
+{
+    struct world *w = world_new("----", 1000 * GB);
+
+    add(w, 'a', 1, GB, IDS(0, 1));
+    add(w, 'b', 20, GB, IDS(2));
+    stop(w, 0);
+    CHECK_STR(settle(w).pause, "broker 0 is down");
+    w->brokers[0].fenced = false;
+    w->in.unsettled = IDS(0);
+    CHECK(strstr(settle(w).pause, "just started"));
+    w->in.unsettled.n = 0;
+    CHECK_STR(settle(w).pause, "broker 0 catches up");
+    CHECK_EQ(w->copies, 0);
+    w->replicas[0][0].in_sync = true;
+    CHECK(!settle(w).pause && w->copies > 0);
+    world_drop(w);
+}
+
+static const struct {
+    const char *racks;
+    int down; /* the first so many */
+    const char *pause;
+} OUTAGES[] = {
+    {"----", 1, NULL},
+    {"abca", 1, NULL},
+    {"abcd", 1, NULL},
+    {"abcc", 1, "all brokers of rack a are down"},
+    {"aabcd", 2, "all brokers of rack a are down"},
+    {"----", 2, "2 of 4 brokers are down"},
+};
+
+/* Brokers that are gone are replaced, unless a rack or half of the cluster is missing. */
+TEST_EACH(balance, gone_brokers_are_replaced_unless_too_many_are, OUTAGES)
+{
+    struct world *w = world_new(row->racks, 1000 * GB);
+
+    add(w, 'a', 6, GB, IDS(0, 1, 2));
+    w->in.gone = (struct ids){IDS(0, 1).v, row->down};
+    for (int i = 0; i < row->down; i++)
+        stop(w, i);
+    const char *pause = settle(w).pause;
+    CHECK_STR(pause ? pause : "", row->pause ? row->pause : "");
+    CHECK_EQ(load_of(w, 0, 0).replicas, pause ? 6 : 0);
+    world_drop(w);
+}
+
+/* An outage stops neither the emptying of a dead broker that is to leave, nor the relief of a disk that refuses writes. */
+TEST(balance, a_pause_does_not_prolong_its_cause)
+{
+    struct world *w = world_new("-----", 100 * GB);
+
+    add(w, 'a', 1, GB, IDS(0, 1, 3));
+    add(w, 'b', 10, 10 * GB, IDS(2));
+    stop(w, 0);
+    stop(w, 1);
+    w->in.leaving = IDS(0);
+    w->brokers[2].full_dirs = (struct view_names){&w->dirs[2][0].path, 1};
+    CHECK_STR(settle(w).pause, "broker 1 is down");
+    CHECK_EQ(load_of(w, 0, 0).replicas, 0);
+    CHECK_EQ(load_of(w, 2, 0).replicas, 8);
+    world_drop(w);
+}
+
+/* Partitions without a leader, in repair, in a move, or with too many replicas don't keep the others on a broker that leaves. */
+TEST(balance, stuck_partitions_do_not_stop_urgent_work)
+{
+    struct world *w = world_new("---", 1000 * GB);
+
+    add(w, 'a', 1, GB, IDS(0, 1, 2));
+    add(w, 'b', 10, GB, IDS(0, 1));
+    w->partitions[1].leader = -1;
+    w->replicas[2][1].in_repair = true;
+    w->replicas[3][1].adding = true;
+    w->in.leaving = IDS(0);
+    const struct balance_round round = settle(w);
+    CHECK_STR(round.pause, "b-2 is being repaired");
+    CHECK(strstr(round.obstacle, "a-0 needs 3 replicas"));
+    CHECK_EQ(load_of(w, 0, 0).replicas, 4);
+    world_drop(w);
+}
+
+/* A pinned topic stays where it is until its broker leaves. */
+TEST(balance, a_pinned_topic_moves_only_if_it_must)
+{
+    struct world *w = world_new("--", 1000 * GB);
+
+    add(w, 'a', 5, GB, IDS(0));
+    w->in.pinned = (struct view_names){&w->partitions[0].topic, 1};
+    CHECK_EQ(next(w).steps_left, 0);
+    w->in.leaving = IDS(0);
+    CHECK_EQ(next(w).bytes_left, 5 * GB);
+    world_drop(w);
+}
+
+/* A small disk is relieved although its broker has the fewest bytes, and isn't filled again. */
+TEST(balance, a_small_disk_is_relieved)
+{
+    struct world *w = world_new("--", 1000 * GB);
+
+    w->dirs[0][0].total = w->dirs[0][0].usable = 100 * GB;
+    add(w, 'a', 45, 2 * GB, IDS(0));
+    add(w, 'a', 100, 2 * GB, IDS(1));
+    CHECK(!settle(w).obstacle);
+    CHECK_EQ(load_of(w, 0, 0).bytes, 80 * GB);
+    CHECK_EQ(w->copies, 5);
+    world_drop(w);
+}
+
+/* Two directories, or two brokers, on one disk have its free space only once. */
+TEST(balance, a_shared_disk_counts_once)
+{
+    struct world *w = world_new("---", 100 * GB);
+
+    w->dirs[0][0].total = w->dirs[0][0].usable = 1000 * GB;
+    add(w, 'a', 12, 10 * GB, IDS(0));
+    CHECK(!plan_drain(&w->arena, &w->view, IDS(0)).why);
+    w->brokers[1].host = w->brokers[2].host = SLICE("host");
+    CHECK(plan_drain(&w->arena, &w->view, IDS(0)).why);
+    w->brokers[1].n_dirs = 2;
+    CHECK(plan_drain(&w->arena, &w->view, IDS(0, 2)).why);
+    w->dirs[1][1].total += GB;
+    CHECK(!plan_drain(&w->arena, &w->view, IDS(0, 2)).why);
+    world_drop(w);
+}
+
+/* The space that a move in progress has yet to fill isn't given away again. */
+TEST(balance, moves_in_progress_take_space)
+{
+    struct world *w = world_new("--", 100 * GB);
+
+    add(w, 'a', 2, 48 * GB, IDS(0));
+    w->replicas[0][0].removing = true;
+    w->replicas[0][w->partitions[0].n++] = (struct view_replica){.broker = 1, .adding = true, .size = -1};
+    w->in.leaving = IDS(0);
+    CHECK_EQ(next(w).steps.n, 0);
+    world_drop(w);
+}
+
+/* The copies of a round have different senders and receivers. */
+TEST(balance, copies_are_spread_over_brokers)
+{
+    struct world *w = world_new("--------", 1000 * GB);
+    unsigned busy = 0;
+
+    for (int i = 0; i < 4; i++)
+        add(w, 'a', 8, GB, IDS(i));
+    w->in.leaving = IDS(0, 1, 2, 3);
+    const struct balance_round round = next(w);
+    for (int i = 0; i < round.steps.n; i++)
+        busy |= 1u << round.steps.v[i].from | 1u << round.steps.v[i].to;
+    CHECK_EQ(busy, 0xff);
+    world_drop(w);
+}
+
+/* Leaders become even in total, also if that takes a chain of brokers. */
+TEST(balance, leaders_pass_along_a_chain)
+{
+    struct world *w = world_new("---", 1000 * GB);
+
+    add(w, 'a', 1, 0, IDS(0, 1));
+    add(w, 'b', 1, 0, IDS(0, 1));
+    add(w, 'c', 1, 0, IDS(1, 2));
+    run_round(w);
+    for (int i = 0; i < 3; i++)
+        CHECK_EQ(load_of(w, i, 0).leaders, 1);
+    world_drop(w);
+}
+
+/* The brokers of the preferred rack share all leaders, and nothing is copied for that. */
+TEST(balance, leaders_prefer_a_rack)
+{
+    struct world *w = world_new("abb", 1000 * GB);
+
+    add(w, 'a', 10, GB, IDS(0, 1, 2));
+    w->in.leader_rack = SLICE("b");
+    settle(w);
+    CHECK(load_of(w, 1, 0).leaders == 5 && load_of(w, 2, 0).leaders == 5 && w->copies == 0);
+    world_drop(w);
+}
+
+static const struct {
+    int partitions;
+    int64_t least, swing, giant;
+} SWINGS[] = {{12, 0, 20 * MB, 0},  {12, GB, GB, 0},        {60, GB, GB, 0},
+              {300, 5 * GB, GB, 0}, {40, GB, GB, 100 * GB}, {40, GB, GB, 2000 * GB}};
+
+/* Sizes that go up and down all the time soon move nothing any more. */
+TEST_EACH(balance, changing_sizes_come_to_rest, SWINGS)
+{
+    struct world *w = world_new("-----", 10000 * GB);
+
+    add(w, 'a', 1, row->giant, IDS(0, 1));
+    add(w, 'b', row->partitions, 0, IDS(0, 1));
+    for (int round = 0; round < 600; round++) {
+        for (int i = 1; i <= row->partitions; i++)
+            resize(w, &w->partitions[i], row->least + row->swing / 100 * below(w, 100));
+        CHECK(run_round(w).steps.n == 0 || round < 200);
+    }
+    CHECK(load_of(w, 4, 0).replicas > 0);
+    world_drop(w);
+}
+
+/* Absurd sizes from a broker overflow nothing. */
+TEST(balance, absurd_sizes_are_limited)
+{
+    const int64_t sizes[] = {INT64_MIN, -1, 0, 1, INT64_MAX - 1, INT64_MAX};
+    struct world *w = world_new("----", 0);
+
+    add(w, 'a', 300, 0, IDS(0, 1));
+    w->in.leaving = IDS(0);
+    for (int round = 0; round < 100; round++) {
+        for (int i = 0; i < 300; i++)
+            w->replicas[i][round % 2].size = sizes[below(w, 6)];
+        w->dirs[round % 4][0] = (struct view_dir){.total = sizes[below(w, 6)], .usable = sizes[below(w, 6)]};
+        CHECK(next(w).bytes_left >= 0 && plan_balance(&w->arena, &w->view).bytes >= 0);
+    }
+    world_drop(w);
+}
+
+static void add_random_topic(struct world *w, int topic, int brokers)
+{
+    const int64_t unit = below(w, 4) ? MB << below(w, 12) : 0;
+    const int replicas = 1 + below(w, 3);
+    int32_t ids[REPLICAS_MAX];
+
+    for (int left = 1 + below(w, 20); left > 0; left--) {
+        for (int i = 0; i < replicas; i += !replicas_contain(ids, i, ids[i]))
+            ids[i] = below(w, brokers);
+        add(w, topic, 1, unit * (1 + below(w, 8)), (struct ids){ids, replicas});
+    }
+}
+
+/* Whatever the racks, disks and topics are, rounds keep the invariants and come to rest. A broker that leaves is empty then, or they
+ * say why not. */
+TEST(balance, random_clusters_come_to_rest)
+{
+    const char *const racks[] = {"----", "--------", "abcabc", "aaaabbc", "ab-ab-", "aabb", "abcdeabcdeaa"};
+    struct test_random random = {0};
+
+    for (int trial = 0; trial < 300; trial++) {
+        struct world *w = world_new(racks[trial % 7], 10000 * GB);
+        const int n = w->view.n_brokers;
+
+        w->random = random;
+        const int32_t leaving = below(w, n), gone = below(w, n), old = 3 + below(w, n - 2);
+        for (int topic = 'a', last = 'a' + below(w, 12); topic <= last; topic++)
+            add_random_topic(w, topic, old);
+        for (int i = 0; i < n; i += 1 + below(w, n)) {
+            w->dirs[i][0].usable = GB << below(w, 10);
+            w->dirs[i][0].total = w->dirs[i][0].usable + load_of(w, i, 0).bytes;
+        }
+        w->in.copies_max = 1 + below(w, 8);
+        w->in.leader_rack = slice_of("a", (size_t)below(w, 2));
+        w->in.leaving = (struct ids){&leaving, below(w, 2)};
+        w->in.gone = (struct ids){&gone, below(w, 4) == 0};
+        if (w->in.gone.n)
+            stop(w, gone);
+        const struct balance_round end = settle(w);
+        CHECK(end.pause || end.obstacle || !w->in.leaving.n || load_of(w, leaving, 0).replicas == 0);
+        random = w->random;
+        world_drop(w);
+    }
+}

@@ -102,23 +102,23 @@ struct draft {
 struct draft draft_begin(struct arena *a, const struct view *v, struct ids leaving, int64_t negligible_bytes);
 struct candidate *draft_candidate(const struct draft *d, int32_t broker); /* never NULL */
 int64_t draft_limit_size(const struct draft *d, int64_t reported);
-const int *draft_topic_counts(const struct draft *d,
-                              struct planned_topic *t); /* its replicas on each candidate */
+/* Its replicas on each candidate. */
+const int *draft_topic_counts(const struct draft *d, struct planned_topic *t);
 int32_t *draft_replica_ids(const struct draft *d, const struct planned *p);
 void draft_move(struct draft *d, struct planned *p, int at, struct candidate *to, enum balance_reason reason);
 void planned_count(struct planned *p, int sign); /* adds it to its brokers' loads (1), or subtracts it (-1) */
 bool planned_is_on(const struct planned *p, const struct candidate *c);
-bool planned_adds_rack(const struct planned *p, int at,
-                       const struct candidate *c); /* if replica `at` were on c */
+/* If replica `at` were on c. */
+bool planned_adds_rack(const struct planned *p, int at, const struct candidate *c);
 
 /* ---- disks.c ---- */
 
 void disks_find(struct draft *d);
 struct disk *disk_of_replica(const struct candidate *c, const struct view_replica *r); /* NULL: unknown */
-int64_t disks_room(const struct candidate *c,
-                   enum fill_limit limit); /* for one more replica; may be negative */
-bool disks_reserve(struct candidate *c,
-                   int64_t bytes); /* false: it fits only if the broker uses its disks evenly */
+/* For one more replica; may be negative. */
+int64_t disks_room(const struct candidate *c, enum fill_limit limit);
+/* false: it fits only if the broker uses its disks evenly. */
+bool disks_reserve(struct candidate *c, int64_t bytes);
 
 /* ---- the goals: mend.c, share.c, leaders.c ---- */
 

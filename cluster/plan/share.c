@@ -182,13 +182,22 @@ static bool meets_demand(const struct market *m, const struct pair *pair, const 
            (demand == SPREADS_TOPIC || has == 0 || has < p->topic->n_replicas / d->n_usable);
 }
 
+static enum fill_limit choose_fill_limit(const struct pair *pair, const struct planned *p)
+{
+    const struct candidate *from = pair->from, *to = pair->to;
+
+    if (from->n_dirs == 1 && to->n_dirs == 1 && from->disk_of_dir[0] == to->disk_of_dir[0])
+        return FILL_TO_EMPTY; /* on the same disk, the copy takes space only while it lasts */
+    return p->weight ? FILL_TO_SHARE : FILL_TO_MEND;
+}
+
 static bool is_possible(const struct pair *pair, const struct offer *o)
 {
     const struct planned *p = o->part;
 
     return p->v[o->at].on == pair->from && !planned_is_on(p, pair->to) &&
            (planned_adds_rack(p, o->at, pair->to) || !planned_adds_rack(p, o->at, pair->from)) &&
-           p->size <= disks_room(pair->to, p->weight ? FILL_TO_SHARE : FILL_TO_MEND);
+           p->size <= disks_room(pair->to, choose_fill_limit(pair, p));
 }
 
 static const struct offer *find_offer(struct market *m, const struct pair *pair)

@@ -358,6 +358,19 @@ TEST(balance, a_shared_disk_counts_once)
     world_drop(w);
 }
 
+/* Brokers on one disk become even although a disk of its own would be too full to take more. */
+TEST(balance, a_move_within_a_disk_needs_less_room)
+{
+    struct world *w = world_new("--", 100 * GB);
+
+    add(w, 'a', 4, GB, IDS(0));
+    w->dirs[0][0].usable = w->dirs[1][0].usable = 18 * GB;
+    CHECK_EQ(next(w).steps_left, 0);
+    w->brokers[0].host = w->brokers[1].host = SLICE("host");
+    CHECK_EQ(next(w).steps_left, 2);
+    world_drop(w);
+}
+
 /* The space that a move in progress has yet to fill isn't given away again. */
 TEST(balance, moves_in_progress_take_space)
 {

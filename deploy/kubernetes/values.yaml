@@ -93,7 +93,7 @@ jobs:
   drain: true # whether brokers are emptied before they go. Turn it off only for the first sync of Argo CD
   timeoutSeconds: 3600 # how long a job waits for the brokers
   resources:
-    requests: {cpu: 10m, memory: 64Mi}
+    requests: {cpu: 100m, memory: 64Mi}
     limits: {memory: 512Mi}
 
 # ---- only for the brokers ----

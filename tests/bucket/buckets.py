@@ -5,7 +5,7 @@ import ssl
 import urllib.request
 from pathlib import Path
 
-from harness.cache import conda_programs
+from harness.cache import conda_program
 from harness.ports import free_port
 from harness.process import Process
 
@@ -33,7 +33,7 @@ class MinioBucket(Process):
 
     @staticmethod
     def program():
-        return shutil.which("minio") or conda_programs("minio", MINIO_PACKAGE) / "minio"
+        return shutil.which("minio") or conda_program("minio", MINIO_PACKAGE)
 
     def __init__(self, directory, authority=None, region="us-east-1", host="127.0.0.1", prefix=()):
         address = f"{host}:{free_port()}"

@@ -28,10 +28,12 @@ def cached(name, sources, make):
     return directory
 
 
-def conda_programs(name, *packages):
-    """Returns the directory with the programs of these packages of conda-forge."""
-    def install(directory):
-        if not shutil.which("micromamba"):
-            pytest.skip(f"needs micromamba to install {name}")
-        run("micromamba", "create", "--yes", "--prefix", directory / "env", "--channel", "conda-forge", *packages, timeout=900)
-    return cached(name, packages, install) / "env/bin"
+def conda_install(prefix, packages):
+    if not shutil.which("micromamba"):
+        pytest.skip(f"needs micromamba to install {' '.join(packages)}")
+    run("micromamba", "create", "--yes", "--prefix", prefix, "--channel", "conda-forge", *packages, timeout=900)
+
+
+def conda_program(name, package):
+    """Returns the path of a program from conda-forge."""
+    return cached(name, [package], lambda directory: conda_install(directory / "env", [package])) / "env/bin" / name

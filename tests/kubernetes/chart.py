@@ -2,7 +2,7 @@
 import json
 
 from harness import ROOT
-from harness.cache import conda_programs
+from harness.cache import conda_program
 from harness.process import run
 
 CHART = ROOT / "deploy/kubernetes"
@@ -12,4 +12,4 @@ SERVICES = {"registry": ON, "sql": ON, "ui": ON, "monitoring": {"statusPage": Tr
 
 
 def helm(*words, code=0, **values):
-    return run(conda_programs("helm", HELM_PACKAGE) / "helm", *words, "--values", "-", input=json.dumps(values), code=code)
+    return run(conda_program("helm", HELM_PACKAGE), *words, "--values", "-", input=json.dumps(values), code=code)

@@ -2,14 +2,14 @@
 import re
 from pathlib import Path
 
-from harness.cache import cached
+from harness.cache import cached, conda_install
 from harness.cleanup import at_end
 from harness.process import Process, run
 from harness.wait import until
+from kubernetes.chart import HELM_PACKAGE
 
 SCRIPT = Path(__file__).with_name("kube.sh")
-CONDA_PACKAGES = ["kubernetes-server=1.34.3", "kubernetes-node=1.34.3", "kubernetes-client=1.34.3", "kubernetes-helm=4.2", "etcd=3.4",
-                  "coredns=1.8"]
+CONDA_PACKAGES = ["kubernetes-server=1.34.3", "kubernetes-node=1.34.3", "kubernetes-client=1.34.3", HELM_PACKAGE, "etcd=3.4", "coredns=1.8"]
 # These are only unpacked. To install them would start a service, and could remove Docker.
 DEBIAN_PACKAGES = ["containerd", "runc", "containernetworking-plugins", "iptables", "libxtables12", "libip4tc2", "libip6tc2", "libnftnl11",
                    "libmnl0", "libnetfilter-conntrack3", "libnfnetlink0"]
@@ -19,7 +19,7 @@ COUNTERS = re.compile(r"kernel\.ns_last_pid|kernel\.perf_event_max_sample_rate")
 
 def install(directory):
     conda, debian, links = directory / "conda", directory / "debian", directory / "bin"
-    run("micromamba", "create", "--yes", "--prefix", conda, "--channel", "conda-forge", *CONDA_PACKAGES, timeout=900)
+    conda_install(conda, CONDA_PACKAGES)
     run("apt-get", "download", *DEBIAN_PACKAGES, cwd=directory, timeout=900)
     for package in directory.glob("*.deb"):
         run("dpkg", "--extract", package, debian)

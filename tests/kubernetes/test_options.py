@@ -159,7 +159,7 @@ def test_single_node_grows_to_three_and_a_rollback_drains_or_is_refused(space):
     space.helm("rollback", "weir", 2, "--wait")
     assert space.replicas() == [{1, 2, 3}] * 8
     assert "weir-3" not in space.weir("cluster list-endpoints --include-fenced-brokers")
-    assert "controller" in space.helm("rollback", "weir", 1, "--wait", code=1)
+    assert "a controller that votes" in space.helm("rollback", "weir", 1, "--wait", code=1)
     assert space.get("statefulset", "weir")["spec"]["replicas"] == 3
     assert space.weir("consume orders --from-beginning --max-messages 1") == "first\n"
 

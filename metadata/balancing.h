@@ -6,7 +6,7 @@
  *     v1 TOPIC_ID:PARTITION:FROM:TO:REASON:BEGIN_MS …
  *
  * Loop:   any.
- * Always: 1. An entry commits with its reassignment. Only decide_balancing() changes the list.
+ * Always: 1. An entry commits with its reassignment. Only decide_balancing() adds one, and an operator's reassignment of its partition removes it.
  *         2. An entry counts only while its partition adds just TO and removes just FROM. Any other reassignment is the operator's.
  *            So an outdated entry does no harm.
  *         3. A list of another version counts as empty, and a malformed entry as absent. */
@@ -63,6 +63,9 @@ struct balancing_done {
     int reordered;
     bool has_unregistered;
 };
+
+/* Writes the list, unless the tip has the same. */
+void own_moves_emit(const struct image *tip, struct own_moves moves, struct ctl_out *o);
 
 /* Takes the steps that are still safe, and removes the entries that no longer count. A partition gets its preferred leader when it is
  * reordered, and when its move has finished. in: struct balancing; out: struct balancing_done, zeroed. */

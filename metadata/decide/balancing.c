@@ -98,6 +98,18 @@ static void take_step(struct changer *c, const struct balancing_step *step, stru
     *vector_add(c->out->arena, &done->begun) = m;
 }
 
+void own_moves_emit(const struct image *tip, struct own_moves moves, struct ctl_out *o)
+{
+    const struct slice text = own_moves_encode(o->work, moves);
+
+    if (!slice_eq(text, own_moves_text(tip)))
+        ctl_emit(o, RECORD_CONFIG, false)->config =
+            (struct ConfigRecord){.resource_type = CONFIG_BROKER,
+                                  .resource_name = SLICE(""),
+                                  .name = SLICE(SETTING_BALANCER_MOVES),
+                                  .value = text};
+}
+
 static void change_partitions(const struct image *tip, const struct balancing *round,
                               struct balancing_done *done, struct ctl_out *o)
 {
@@ -114,13 +126,7 @@ static void change_partitions(const struct image *tip, const struct balancing *r
     for (int i = 0; i < round->steps.n; i++)
         take_step(&c, &round->steps.v[i], &running, done);
     changer_end(&c);
-    const struct slice text = own_moves_encode(o->work, running);
-    if (!slice_eq(text, own_moves_text(tip)))
-        ctl_emit(o, RECORD_CONFIG, false)->config =
-            (struct ConfigRecord){.resource_type = CONFIG_BROKER,
-                                  .resource_name = SLICE(""),
-                                  .name = SLICE(SETTING_BALANCER_MOVES),
-                                  .value = text};
+    own_moves_emit(tip, running, o);
     for (int i = 1; i < o->records.n; i++) /* invariant 1 */
         o->records.v[i].glued = true;
 }

@@ -285,9 +285,10 @@ static bool is_bad_exchange(const struct changer *c, const struct change *ch)
         !own_move_find(c->tip, &ch->old))
         return false;
     const int32_t from = ch->removing.v[0], to = ch->adding.v[0];
-    return ids_has(ch->isr, from) &&
-           (!health_is_whole(a, &ch->old, to) || health_is_unverified(a, &ch->old, to) ||
-            changer_health(c, ch, to, NOBODY) > changer_health(c, ch, from, NOBODY));
+    bool is_worse = !health_is_whole(a, &ch->old, to) || health_is_unverified(a, &ch->old, to);
+    for (int i = 0; i < ch->isr.n; i++) /* each may lead next, and then rule 2 applies */
+        is_worse |= changer_health(c, ch, to, ch->isr.v[i]) > changer_health(c, ch, ch->isr.v[i], NOBODY);
+    return is_worse && ids_has(ch->isr, from);
 }
 
 /* A reassignment is complete when all added replicas are in sync. If it reduces the number of replicas, all remaining

@@ -1,6 +1,7 @@
 /* Decides AlterPartitionReassignments and ListPartitionReassignments (KIP-455). While a partition moves it has its
  * old and its new replicas; change.c finishes the move as soon as the new ones are in sync. */
 #include "base/check.h"
+#include "metadata/balancing.h"
 #include "metadata/decide/change.h"
 #include "metadata/election/witnesses.h"
 #include "proto/order.h"
@@ -130,10 +131,19 @@ static struct api_error reassign_partition(struct changer *c, const struct image
     return check_and_start(c, &ch, (struct ids){m->replicas.v, m->replicas.n}, any_factor);
 }
 
+/* What the operator asks for is no move of the balancer any more, even if it adds and removes the same replicas. */
+static void disown_move(struct own_moves *own, struct uuid topic, int32_t index)
+{
+    for (int i = own->n - 1; i >= 0; i--)
+        if (own->v[i].index == index && uuid_eq(own->v[i].topic, topic))
+            vector_remove(own, i, 1);
+}
+
 void decide_alter_reassignments(const struct image *tip, const void *in, void *out, struct ctl_out *o)
 {
     const struct AlterPartitionReassignmentsRequest *req = in;
     struct AlterPartitionReassignmentsResponse *resp = out;
+    struct own_moves own = own_moves_decode(o->work, own_moves_text(tip));
     struct changer c;
 
     changer_init(&c, tip, o, true);
@@ -155,11 +165,14 @@ void decide_alter_reassignments(const struct image *tip, const void *in, void *o
             struct api_error e = reassign_partition(&c, t, requested->name, &requested->partitions.v[j],
                                                     req->allow_replication_factor_change);
 
+            if (t && !e.err)
+                disown_move(&own, t->id, requested->partitions.v[j].partition_index);
             entry->partitions.v[j].partition_index = requested->partitions.v[j].partition_index;
             api_error_set(e, &entry->partitions.v[j].error_code, &entry->partitions.v[j].error_message);
         }
     }
     changer_end(&c);
+    own_moves_emit(tip, own, o);
 }
 
 /* ---- ListPartitionReassignments ---- */

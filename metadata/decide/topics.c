@@ -501,6 +501,14 @@ static struct ids added_replicas(const void *topic, int i, int *index)
     return (struct ids){a->broker_ids.v, a->broker_ids.n};
 }
 
+/* Unlike Kafka, it leaves out the replicas that a move removes: the balancer may be at work at any time. */
+static int replication_factor(const struct image_topic *t)
+{
+    const struct image_partition *p = image_partition(t, 0);
+
+    return p->n_removing < p->n_replicas ? p->n_replicas - p->n_removing : p->n_replicas;
+}
+
 /* Checks the replicas that the request names. true: it is done, or the topic will be refused for another reason. */
 static bool check_added_replicas(const struct image *tip, const grown *g, struct by_topic *s,
                                  struct ctl_out *o)
@@ -513,7 +521,7 @@ static bool check_added_replicas(const struct image *tip, const grown *g, struct
         return true; /* grow_topic() refuses it */
     if (!s->manual.v)
         manual_assignment_init(&s->manual, o, g->assignments.n, (int)t->partitions.count,
-                               image_partition(t, 0)->n_replicas);
+                               replication_factor(t));
     return continue_manual_check(tip, o, &s->manual, added_replicas, g);
 }
 
@@ -550,7 +558,7 @@ static struct api_error grow_topic(const struct image *tip, const grown *g, stru
                                 .first = count,
                                 .next = count,
                                 .end = g->count,
-                                .factor = image_partition(t, 0)->n_replicas,
+                                .factor = replication_factor(t),
                                 .manual = all->manual.v};
     e = g->assignments.n >= 0 ? all->manual.e : placer_new(tip, o, s.factor, &s.placer);
     if (!e.err)

@@ -1,5 +1,6 @@
 #include "broker/control/balancer/balancer.h"
 #include "base/check.h"
+#include "base/map.h"
 #include "base/trace.h"
 #include "broker/control/balancer/round.h"
 #include "broker/peer/channel.h"
@@ -28,6 +29,7 @@ struct round {
     struct round_input input;
     struct pool_job job;
     bool is_outdated; /* invariant 2 */
+    uint64_t premises;
     int64_t began_planning_ms;
     struct round_plan plan;
     struct ctl_request ctl;
@@ -159,6 +161,28 @@ static void log_changes(struct io *io, const struct round_plan *old, const struc
 
 /* ---- 3. decide ---- */
 
+/* Hashes what all steps of a plan depend on. */
+static uint64_t hash_premises(const struct image *image)
+{
+    struct image_brokers brokers = image_brokers_all(image);
+    uint64_t hash = map_hash(0, image_config(image, CONFIG_BROKER, SLICE(""), "balancer.mode"));
+
+    hash = map_hash(hash, image_config(image, CONFIG_BROKER, SLICE(""), SETTING_BALANCER_LEAVING));
+    for (const struct image_broker *b; (b = image_brokers_next(&brokers));)
+        if (!b->reg.fenced && !b->reg.in_controlled_shutdown)
+            hash = map_hash(hash, slice_of(b->key, sizeof(b->key)));
+    return hash;
+}
+
+/* A change that hasn't committed yet outdates a round too. Its commit begins the next one. */
+static void decide_round(const struct image *tip, const void *round, void *done, struct ctl_out *o)
+{
+    const struct round *r = round;
+
+    if (hash_premises(tip) == r->premises)
+        decide_balancing(tip, &r->plan.decision, done, o);
+}
+
 static void on_decided(struct ctl_request *ctl, enum err err)
 {
     struct round *r = container_of(ctl, struct round, ctl);
@@ -198,11 +222,8 @@ static void on_planned(struct msg *call)
         end_round(b, ROUND_SOON);
         return;
     }
-    r->ctl = (struct ctl_request){.decide = decide_balancing,
-                                  .in = &r->plan.decision,
-                                  .out = &r->done,
-                                  .arena = &r->arena,
-                                  .done = on_decided};
+    r->ctl = (struct ctl_request){
+        .decide = decide_round, .in = r, .out = &r->done, .arena = &r->arena, .done = on_decided};
     b->o.submit(b->o.arg, &r->ctl);
 }
 
@@ -254,6 +275,7 @@ static void begin_planning(struct round *r)
 
     r->image = image_ref(b->image);
     r->is_outdated = false;
+    r->premises = hash_premises(r->image);
     r->began_planning_ms = now_ms(b);
     r->input = (struct round_input){.image = r->image,
                                     .mode = mode_of(c),

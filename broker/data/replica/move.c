@@ -2,7 +2,7 @@
  *
  * balancer.bytes.per.second applies to the *backlog* of a move that the balancer has begun (metadata/balancing.h): the records that
  * existed when this broker learned of the move. Later ones are copied at full speed, or a busy partition's move would never end. Nothing
- * is backlog for a member of the ISR, or while producers wait for the new replica. */
+ * is backlog for a member of the ISR, or if the move itself stops the producers: with fewer replicas than min.insync.replicas. */
 #include "broker/data/replica/partitions_internal.h"
 #include "metadata/balancing.h"
 
@@ -22,7 +22,7 @@ void move_apply_metadata(struct partition *p, const struct image_topic *topic,
     partition_record(topic, ip, &record);
     m->is_joining = ids_has(r->adding, p->rep.self) && !ids_has(r->isr, p->rep.self);
     m->target = own_move_find(p->all->owner->image, r) ? r->adding.v[0] : -1;
-    m->is_throttled = m->target >= 0 && !ids_has(r->isr, m->target) && r->isr.n >= min_isr;
+    m->is_throttled = m->target >= 0 && !ids_has(r->isr, m->target) && r->replicas.n > min_isr;
     if (m->target != old_target)
         m->backlog_end = INT64_MAX;
     if (r->leader == p->rep.self)

@@ -53,10 +53,12 @@ static int16_t reassign_as_operator(struct cluster *c, const char *replicas)
 {
     const struct ids to = step_to(c, replicas, -1, -1).replicas;
     struct AlterPartitionReassignmentsRequest_ReassignablePartition p = {.replicas = {(int32_t *)to.v, to.n}};
-    struct AlterPartitionReassignmentsRequest_ReassignableTopic t = {.name = SLICE("t"), .partitions = {&p, 1}};
+    struct AlterPartitionReassignmentsRequest_ReassignableTopic t = {.name = SLICE("t"),
+                                                                     .partitions = {&p, 1}};
     struct AlterPartitionReassignmentsResponse out = {0};
 
-    cluster_call(c, decide_alter_reassignments, &(struct AlterPartitionReassignmentsRequest){.topics = {&t, 1}}, &out, 1);
+    cluster_call(c, decide_alter_reassignments,
+                 &(struct AlterPartitionReassignmentsRequest){.topics = {&t, 1}}, &out, 1);
     return out.responses.v[0].partitions.v[0].error_code;
 }
 
@@ -65,7 +67,8 @@ static const struct {
 } LISTS[] = {{"v1 " ID ":7:1:4:2:1700000000000 " ID ":8:2:5:99:0", NULL},
              {"v2 " ID ":7:1:4:2:0", ""},
              {"", ""},
-             {"v1  x " ID ":7:1:4:2 " ID ":-1:1:4:2:0 " ID ":7:1:4:2:0:0 " ID ":7:1:4:128:0 " ID ":9:1:4:2:0", "v1 " ID ":9:1:4:2:0"}};
+             {"v1  x " ID ":7:1:4:2 " ID ":-1:1:4:2:0 " ID ":7:1:4:2:0:0 " ID ":7:1:4:128:0 " ID ":9:1:4:2:0",
+              "v1 " ID ":9:1:4:2:0"}};
 
 /* The format stays as it is. Other versions and malformed entries are left out. */
 TEST_EACH(balancing, the_list_has_a_fixed_format, LISTS)
@@ -75,8 +78,10 @@ TEST_EACH(balancing, the_list_has_a_fixed_format, LISTS)
     struct arena a;
 
     arena_init(&a, heap, SIZE_MAX);
-    CHECK(slice_eq(own_moves_encode(&a, (struct own_moves){.v = &golden, .n = 1}), SLICE("v1 " ID ":7:1:4:2:9")));
-    CHECK(slice_eq(own_moves_encode(&a, own_moves_decode(&a, SLICE(row->text))), SLICE(row->kept ? row->kept : row->text)));
+    CHECK(slice_eq(own_moves_encode(&a, (struct own_moves){.v = &golden, .n = 1}),
+                   SLICE("v1 " ID ":7:1:4:2:9")));
+    CHECK(slice_eq(own_moves_encode(&a, own_moves_decode(&a, SLICE(row->text))),
+                   SLICE(row->kept ? row->kept : row->text)));
     heap_drop(heap);
 }
 
@@ -93,7 +98,8 @@ TEST(balancing, a_move_leaves_no_trace)
     CHECK_OK(cluster_propose(&c, "1234"));
     CHECK_EQ(decide(&c, (struct balancing){.retired = -1}).finished.n, 1);
     CHECK_STR(cluster_text(&c, "t", 0), "4 1 2/1 2 4 L4 E2");
-    CHECK(!own_moves_text(ctl_image(c.w.c)).p && image_config(ctl_image(c.w.c), CONFIG_TOPIC, SLICE("t"), THROTTLE).p);
+    CHECK(!own_moves_text(ctl_image(c.w.c)).p &&
+          image_config(ctl_image(c.w.c), CONFIG_TOPIC, SLICE("t"), THROTTLE).p);
     cluster_stop(&c);
 }
 
@@ -167,6 +173,20 @@ TEST_EACH(balancing, the_old_replica_goes_only_for_a_whole_one, FLAWS)
     cluster_stop(&c);
 }
 
+/* The old leader stays while the new replica can't reach the next one, because it would leave the ISR at once. */
+TEST(balancing, the_new_replica_must_reach_the_next_leader)
+{
+    struct cluster c;
+
+    start(&c);
+    (void)take(&c, step_to(&c, "243", 1, 4));
+    (void)cluster_beat(&c, 1, &(struct BrokerHeartbeatRequest){.unreachable_leaders = {(int32_t[]){3}, 1}});
+    (void)cluster_beat(&c, 4, &(struct BrokerHeartbeatRequest){.unreachable_leaders = {(int32_t[]){2}, 1}});
+    (void)cluster_propose(&c, "1234");
+    CHECK(is_own(&c));
+    cluster_stop(&c);
+}
+
 /* A move that the operator has given another target is neither cancelled nor listed any more. */
 TEST(balancing, the_operator_can_take_a_move_over)
 {
@@ -177,6 +197,31 @@ TEST(balancing, the_operator_can_take_a_move_over)
     CHECK(!is_own(&c));
     (void)take(&c, step_to(&c, "", 1, 4));
     CHECK(ids_has(cluster_part(&c, "t", 0)->adding, 5) && !own_moves_text(ctl_image(c.w.c)).p);
+    cluster_stop(&c);
+}
+
+/* The operator also takes a move over by asking for the same replicas. */
+TEST(balancing, the_same_target_makes_it_the_operators)
+{
+    struct cluster c;
+
+    start_moving(&c);
+    CHECK_EQ(reassign_as_operator(&c, "234"), 0);
+    CHECK(!is_own(&c));
+    cluster_stop(&c);
+}
+
+/* A partition that is added during a move has as many replicas as the others will have. */
+TEST(balancing, a_move_gives_new_partitions_no_extra_replica)
+{
+    struct CreatePartitionsRequest_CreatePartitionsTopic t = {
+        .name = SLICE("t"), .count = 2, .assignments.n = -1};
+    struct CreatePartitionsResponse out = {0};
+    struct cluster c;
+
+    start_moving(&c);
+    cluster_call(&c, decide_create_partitions, &(struct CreatePartitionsRequest){.topics = {&t, 1}}, &out, 3);
+    CHECK_EQ(cluster_part(&c, "t", 1)->replicas.n, 3);
     cluster_stop(&c);
 }
 
@@ -199,7 +244,8 @@ TEST(balancing, a_cancellation_risks_no_record)
 /* No client writes the list, and the old AlterConfigs doesn't remove it by leaving it out. */
 TEST(balancing, clients_cannot_change_the_list)
 {
-    struct AlterConfigsRequest_AlterableConfig v[] = {{SLICE(SETTING_MIN_ISR), SLICE("1")}, {SLICE(SETTING_BALANCER_MOVES), SLICE("v1")}};
+    struct AlterConfigsRequest_AlterableConfig v[] = {{SLICE(SETTING_MIN_ISR), SLICE("1")},
+                                                      {SLICE(SETTING_BALANCER_MOVES), SLICE("v1")}};
     struct cluster c;
 
     start_moving(&c);
@@ -257,15 +303,19 @@ static clock_t time_largest_round(struct ctl_world *w, int round)
     clock_t longest = 0;
 
     for (int i = 0; i < BALANCING_STEPS_MAX; i++) {
-        const struct image_topic *t = image_topic_by_name(ctl_image(w->c), slice_of((char[]){'t', (char)('0' + i % TOPICS)}, 2));
+        const struct image_topic *t =
+            image_topic_by_name(ctl_image(w->c), slice_of((char[]){'t', (char)('0' + i % TOPICS)}, 2));
         const struct image_partition *p = image_partition(t, 30 * i + round);
 
         *vector_add(&w->arena, &in.steps) = (struct balancing_step){
-            {.topic = t->id, .index = partition_index(p), .from = p->ids[2], .to = BROKERS + 1}, p->partition_epoch,
+            {.topic = t->id, .index = partition_index(p), .from = p->ids[2], .to = BROKERS + 1},
+            p->partition_epoch,
             ids_copy(&w->arena, (struct ids){(int32_t[]){p->ids[0], p->ids[1], BROKERS + 1}, 3})};
     }
     ctl_world_broker(w, in.retired, NULL);
-    ctl_world_call(w, decide_fence_broker, &(struct broker_fence){in.retired, image_broker(ctl_image(w->c), in.retired)->reg.epoch}, &(bool){false}, 0);
+    ctl_world_call(w, decide_fence_broker,
+                   &(struct broker_fence){in.retired, image_broker(ctl_image(w->c), in.retired)->reg.epoch},
+                   &(bool){false}, 0);
     ctl_world_submit(w, &call, decide_balancing, &in, &done, 0);
     for (bool more = true; more;) {
         const clock_t began = clock();
@@ -283,8 +333,10 @@ static clock_t time_largest_round(struct ctl_world *w, int round)
 /* With 50 brokers and 50,000 partitions, a round takes one batch and no turn of more than 20 ms. A busy machine only adds time. */
 TEST(balancing, a_large_cluster_takes_short_turns)
 {
-    struct IncrementalAlterConfigsRequest_AlterableConfig leaving = {.name = SLICE(SETTING_BALANCER_LEAVING), .value = SLICE("52,53")};
-    struct IncrementalAlterConfigsRequest_AlterConfigsResource all = {CONFIG_BROKER, SLICE(""), {&leaving, 1}};
+    struct IncrementalAlterConfigsRequest_AlterableConfig leaving = {.name = SLICE(SETTING_BALANCER_LEAVING),
+                                                                     .value = SLICE("52,53")};
+    struct IncrementalAlterConfigsRequest_AlterConfigsResource all = {
+        CONFIG_BROKER, SLICE(""), {&leaving, 1}};
     struct ctl_world w;
 
     ctl_world_start(&w);
@@ -296,7 +348,9 @@ TEST(balancing, a_large_cluster_takes_short_turns)
         CHECK_EQ(created(&w, &in)->error_code, 0);
     }
     ctl_world_broker(&w, BROKERS + 1, NULL);
-    ctl_world_call(&w, decide_incremental_alter_configs, &(struct IncrementalAlterConfigsRequest){.resources = {&all, 1}}, &(struct IncrementalAlterConfigsResponse){0}, 1);
+    ctl_world_call(&w, decide_incremental_alter_configs,
+                   &(struct IncrementalAlterConfigsRequest){.resources = {&all, 1}},
+                   &(struct IncrementalAlterConfigsResponse){0}, 1);
     const clock_t first = time_largest_round(&w, 0), second = time_largest_round(&w, 1);
     CHECK((first < second ? first : second) < TURN_MAX_MS * CLOCKS_PER_SEC / 1000);
     ctl_world_stop(&w);

@@ -107,3 +107,12 @@ def test_large_failover(brokers, partitions):
     """A cluster whose brokers have different numbers of serving loops loses a broker, and then its active controller. Every partition gets
     a leader, keeps its records, and has a full ISR again in the end."""
     assert "heap of a broker" in run(BIN / "sim", "failover", brokers, partitions, "1-4", timeout=None).stdout
+
+
+@pytest.mark.soak
+def test_large_balancing():
+    """The planner alone, with 50 brokers and 50,000 partitions, ends within a tenth of the mean and copies at most 1.3 times the necessary
+    bytes: after growth, for a drain, and from a lopsided start."""
+    figures = run(BIN / "unit", "balance_figures/", timeout=None, env={**os.environ, "FULL_SIZE": "1"}).stdout
+    print(figures)
+    assert "50000 partitions" in figures

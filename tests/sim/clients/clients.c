@@ -87,6 +87,7 @@ struct clients *clients_new(struct sim *s, int node, int server)
     c->s = s;
     c->node = node;
     c->server = server;
+    c->slowness = 1;
     c->io = sim_node(s, node);
     c->loop = loop_start(c->io, LOOP_NET, "clients");
     return c;
@@ -204,6 +205,11 @@ void clients_use_one_broker(struct clients *c)
 void clients_move_replicas(struct clients *c)
 {
     c->moves = true;
+}
+
+void clients_slow_down(struct clients *c, int factor)
+{
+    c->slowness = factor;
 }
 
 void clients_expect_damage(struct clients *c, const struct bad_disks *j)

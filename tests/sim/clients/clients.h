@@ -40,6 +40,8 @@ void clients_use_one_broker(struct clients *c);
 void clients_of_cluster(struct clients *c, int brokers, int replicas);
 /* Also makes the admin client move replicas between brokers and log directories. */
 void clients_move_replicas(struct clients *c);
+/* Makes the producers wait that many times as long between their requests. */
+void clients_slow_down(struct clients *c, int factor);
 /* Readers then fetch again if they receive a batch that this injector has damaged. */
 void clients_expect_damage(struct clients *c, const struct bad_disks *j);
 void clients_start(struct clients *c);

@@ -126,6 +126,7 @@ struct clients {
     int64_t behind_until;
     struct msg start;
     const struct bad_disks *injector; /* NULL: nothing is damaged */
+    int slowness;
     bool one_of_several;
     bool moves;            /* the admin client moves replicas between brokers and directories */
     int brokers, replicas; /* for replicated topics; 0: topics have one replica */

@@ -153,7 +153,7 @@ static void producer_ticked(struct link *l)
     struct producer *m = container_of(l, struct producer, link);
     bool out = false, again = false;
 
-    link_tick(l, TICK_NS);
+    link_tick(l, TICK_NS * l->c->slowness);
     if (!topics_ready(l->c) || m->asking_id)
         return;
     for (struct batch *b = m->first; b; b = b->next) {

@@ -271,7 +271,8 @@ static bool try_fault(struct bad_disks *b, const struct file_fault *f)
 {
     struct machine *m = &b->machines[f->node];
 
-    if (!(b->hits_several ? add_hole(b, f) : is_within_rafts_model(b, f)))
+    if (b->view.absent & NODE_BIT(f->node) ||
+        !(b->hits_several ? add_hole(b, f) : is_within_rafts_model(b, f)))
         return false;
     sim_damage_begin(b->s, f->node); /* what the node has done so far, it has done with intact disks */
     m->bad_until = m->damaged_until = INT64_MAX;
@@ -342,7 +343,7 @@ static int choose_node(struct bad_disks *b)
         return node;
     if (bad_disks_nodes(b))
         return __builtin_ctz(bad_disks_nodes(b));
-    for (int i = 0; i < b->view.n && sim_up(b->s, node); i++)
+    for (int i = 0; i < b->view.n && (sim_up(b->s, node) || b->view.absent & NODE_BIT(node)); i++)
         node = 1 + node % b->view.n;
     for (int other = 1; other <= b->view.n; other++)
         node = b->machines[other].diverged && !sim_up(b->s, other) ? other : node;
@@ -445,7 +446,8 @@ const char *bad_disks_find_flaw(struct bad_disks *b)
 
     arena_reset(&b->scratch);
     for (int node = 1; node <= b->view.n; node++)
-        if (!b->view.nodes[node]->ready || !sim_up(b->s, node) || b->machines[node].recipes.offline)
+        if (!(b->view.absent & NODE_BIT(node)) &&
+            (!b->view.nodes[node]->ready || !sim_up(b->s, node) || b->machines[node].recipes.offline))
             return arena_printf(&b->scratch, "node %d isn't ready", node);
     for (int i = 0; i < b->view.n_partitions && !flaw; i++)
         flaw = cluster_watch_find_flaw(&b->view, &b->view.partitions[i], &b->scratch);

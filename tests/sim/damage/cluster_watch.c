@@ -13,7 +13,7 @@ static const struct control *control_of(const struct cluster_watch *v, int node)
     return sim_up(v->s, node) ? weir_node_control(v->nodes[node]) : NULL;
 }
 
-static uint32_t set_of(struct ids ids)
+uint32_t node_set_of(struct ids ids)
 {
     uint32_t set = 0;
 
@@ -49,8 +49,9 @@ static void read_image(struct cluster_watch *v, const struct image *image)
         p->state = (struct partition_state){0};
         if (now)
             p->state = (struct partition_state){
-                now->leader, now->leader_epoch, set_of(partition_replicas(now)), set_of(partition_isr(now)),
-                set_of((struct ids){partition_elr(now).v - now->n_adding, now->n_adding})};
+                now->leader, now->leader_epoch, node_set_of(partition_replicas(now)),
+                node_set_of(partition_isr(now)),
+                node_set_of((struct ids){partition_elr(now).v - now->n_adding, now->n_adding})};
     }
 }
 

@@ -5,11 +5,13 @@
 #include "replica_files.h"
 #include "tests/sim/node/weir_node.h"
 
-enum { VIEW_VOTERS = 3, VIEW_NODES_MAX = 5, VIEW_PARTITIONS_MAX = 12 };
+enum { VIEW_VOTERS = 3, VIEW_NODES_MAX = 7, VIEW_PARTITIONS_MAX = 18 };
 enum { TOPIC_COMPACTED = 1, TOPIC_TRIMMED = 2, TOPIC_PRUNED = 4 /* trimmed, whatever the timestamps */ };
 #define EXPIRED_BEFORE_MS                                                                                    \
     INT64_C(1000000000) /* retention may delete records with earlier timestamps, and no others */
 #define NODE_BIT(node) (UINT32_C(1) << (node))
+
+uint32_t node_set_of(struct ids ids);
 
 struct partition_state {
     int32_t leader, leader_epoch; /* a leader is above 0 */
@@ -32,7 +34,8 @@ struct cluster_watch {
     int n_partitions;
     /* The nodes that haven't started since their last damage, and so know nothing of files that it has added. */
     uint32_t unread;
-    int64_t offset; /* in the metadata log */
+    uint32_t absent; /* the nodes that haven't joined yet, or never return */
+    int64_t offset;  /* in the metadata log */
     /* True if some partition with several replicas, followed or not, has fewer than two in its ISR. */
     bool has_exposed_partition;
 };

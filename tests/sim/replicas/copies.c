@@ -4,7 +4,7 @@
 #include "tests/sim/tally.h"
 #include <stdio.h>
 
-enum { NODES_MAX = 5, REPLICAS = 3, KEYS_MAX = 1 << 16 };
+enum { NODES_MAX = VIEW_NODES_MAX, REPLICAS = 3, KEYS_MAX = 1 << 16 };
 
 struct deletion {
     uint32_t offset;   /* of the key's first tombstone */

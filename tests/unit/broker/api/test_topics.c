@@ -157,7 +157,7 @@ TEST(api_topics, every_create_topics_version_works)
         CHECK_EQ(out->topics.n, 2);
         CHECK_EQ(out->topics.v[0].error_code, 0);
         CHECK_EQ(out->topics.v[1].error_code, 17);
-        CHECK(version < 5 || (out->topics.v[0].configs.n == 42 && out->topics.v[0].num_partitions == 1));
+        CHECK(version < 5 || (out->topics.v[0].configs.n == 43 && out->topics.v[0].num_partitions == 1));
         CHECK(uuid_is_zero(out->topics.v[0].topic_id) == (version < 7));
     }
     node_world_drop(w);

@@ -93,8 +93,8 @@ class Load(Worker):
         assert not self.failed, f"{self.name}: {self.failed[:3]}"
 
 
-def reader_of(brokers, topic, partitions=PARTITIONS):
-    consumer = clients.consumer(brokers)
+def reader_of(brokers, topic, partitions=PARTITIONS, settings=None):
+    consumer = clients.consumer(brokers, settings)
     consumer.assign([TopicPartition(topic, p, 0) for p in range(partitions)])
     return consumer
 
@@ -116,9 +116,9 @@ def read_more(consumer, stored, on_disconnect=lambda error: None):
     return ends
 
 
-def read_all(brokers, topic, partitions=PARTITIONS):
+def read_all(brokers, topic, partitions=PARTITIONS, settings=None):
     """The records that Loads have written, for each partition in order: (name of the load, number of the record)."""
-    consumer, stored, ends = reader_of(brokers, topic, partitions), [[] for _ in range(partitions)], set()
+    consumer, stored, ends = reader_of(brokers, topic, partitions, settings), [[] for _ in range(partitions)], set()
     limit = time.monotonic() + LIMIT
     try:
         while len(ends) < partitions:

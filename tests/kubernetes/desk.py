@@ -7,7 +7,7 @@ import types
 from pathlib import Path
 
 from harness import BIN, ROOT, clients, documents
-from harness.load import Load
+from harness.load import Load, read_all
 from harness.process import run
 from harness.wait import until
 
@@ -100,6 +100,9 @@ class Desk:
 
     def partitions(self):
         return list(clients.partitions(self.brokers, TOPIC).values())
+
+    def records(self):
+        return read_all(self.brokers, TOPIC, PARTITIONS, {"group.id": "billing"})
 
     def wait(self, what, check):
         until(what, check, seconds=LIMIT, longest_pause=2, state=lambda: self.run("kubectl exec weir-0 -- weir status", code=None))

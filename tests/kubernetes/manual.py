@@ -141,7 +141,7 @@ def uninstall(desk, stored):
     desk.wait("the pods have gone", lambda: not desk.pods())
     desk.run(desk.commands["Install"][0] + " --set replicas=5")
     desk.wait("all replicas are back", lambda: is_whole(desk))
-    assert load.read_all(desk.brokers, TOPIC, PARTITIONS) == stored
+    assert desk.records() == stored
     desk.follow("Uninstall")
     assert not desk.get("pvc,statefulset,service")["items"]
 
@@ -160,7 +160,7 @@ def main(namespace):
         print(f"{step.__name__.replace('_', ' '):26}{took:4.0f} s", *waits, flush=True)
     for producer in desk.producers:
         producer.end()
-    stored = load.read_all(desk.brokers, TOPIC, PARTITIONS)
+    stored = desk.records()
     load.check_stored(desk.producers, stored)
     print(f"All {sum(map(len, stored))} records were acknowledged, and are stored once and in order.", flush=True)
     uninstall(desk, stored)

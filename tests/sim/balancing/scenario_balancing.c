@@ -85,7 +85,7 @@ static const char *find_unrest(struct run *r)
 {
     const char *flaw = find_imbalance(&r->w, &r->scratch);
 
-    if (flaw)
+    if (flaw || r->w.crowded) /* the clients wait for full ISRs, which a full disk prevents */
         return flaw;
     if (!clients_reached(r->w.clients) || !operators_are_done(r->operators))
         return "the clients make no progress";

@@ -48,6 +48,14 @@ groups:
           summary: "{{ $value }} partitions have a replica that isn't in sync (weir_follower_lag_records shows the broker)"
           action: "Wait while replicas catch up; if it lasts, start the brokers that have them, or look into their logs."
 
+      - alert: WeirBalancerBlocked
+        expr: max(weir_balancer_blocked) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The balancer can't finish its work: weir status says why"
+          action: "Add a broker or disk space, start a broker that is down, or keep one that was to leave; the balancer then goes on by itself."
+
       - alert: WeirDiskFailed
         expr: weir_log_dir_offline == 1
         labels: {severity: critical}
@@ -68,7 +76,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "1 disk is nearly full: {{ $labels.dir }} on {{ $labels.instance }}, {{ $value }} %"
-          action: "Lower retention.ms or retention.bytes of large topics, or move replicas by `weir reassign-partitions --balance`."
+          action: "Add space or brokers, or lower retention.ms or retention.bytes of large topics."
 
       - alert: WeirDiskFull
         expr: ceil(100 - 100 * weir_disk_free_bytes / weir_disk_size_bytes) >= 95

@@ -149,7 +149,7 @@ static const char *pursue_goals(struct draft *d, const struct balance_input *in)
     const char *outage = find_outage(d, in), *pause = outage ? outage : find_recovery(d);
     /* A dead broker that is to leave, or a full disk, may be what keeps the outage from ending. */
     for (struct candidate *c = d->candidates; c <= unregistered && outage; c++) {
-        c->keeps_replicas = c->is_up ? c->broker->full_dirs.n == 0 : !c->leaves;
+        c->keeps_replicas = c->broker->fenced ? !c->leaves : c->broker->full_dirs.n == 0;
         c->is_usable &= !ids_has(in->unsettled, c->broker->id);
     }
     restrict_partitions(d, in->pinned);

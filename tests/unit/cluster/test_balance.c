@@ -296,6 +296,19 @@ TEST(balance, a_pause_does_not_prolong_its_cause)
     world_drop(w);
 }
 
+/* A broker that is to leave isn't dead just because it hasn't responded, so it waits for the end of an outage. */
+TEST(balance, a_silent_broker_is_not_emptied_in_a_pause)
+{
+    struct world *w = world_new("-----", 100 * GB);
+
+    add(w, 'a', 1, GB, IDS(3, 0, 1));
+    stop(w, 1);
+    w->in.leaving = IDS(0);
+    w->brokers[0].silent = true;
+    CHECK(settle(w).pause && w->copies == 0);
+    world_drop(w);
+}
+
 /* Partitions without a leader, in repair, in a move, or with too many replicas don't keep the others on a broker that leaves. */
 TEST(balance, stuck_partitions_do_not_stop_urgent_work)
 {

@@ -337,11 +337,17 @@ static void advance_observer(struct quorum *q)
     observer_fetch(&q->observer);
 }
 
+/* A node that stops loses its connections to the other voters, so its entries would wait until it steps down. */
+static bool is_disconnecting(const struct quorum *q)
+{
+    return q->storage.waits_ended && !voters_is_only_voter(&q->core.voters.now, q->core.server_id);
+}
+
 static void advance_voter(struct quorum *q)
 {
     uint64_t delivered = q->delivery.index, barrier = core_barrier(&q->core),
              committed = core_committed(&q->core);
-    bool leads = barrier > 0 && delivered >= barrier && !q->membership.transfers;
+    bool leads = barrier > 0 && delivered >= barrier && !q->membership.transfers && !is_disconnecting(q);
     int32_t leader = leads ? q->env.settings.node_id : peers_leader(&q->peers), epoch = core_epoch(&q->core);
     bool has_own = delivered >= q->committed_at_open || delivered == core_last_index(&q->core);
     bool has_all = delivered >= q->peers.leader.first_commit && has_own;
@@ -390,7 +396,7 @@ static void do_deferred_work(struct msg *msg)
         messages_send_heartbeats(&q->messages, core_last_index(&q->core), 0);
         delivery_end_confirms(&q->delivery, peers_confirmed_round(&q->peers), E_OK); /* for a single voter */
     }
-    if (paused)
+    if (paused || (q->delivery.leads && is_disconnecting(q)))
         deliver_and_advance(q);
     continue_closing(q);
 }

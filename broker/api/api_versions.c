@@ -121,9 +121,12 @@ static enum err check_request(const struct request *r)
         return E_INVALID_REQUEST;
     if (r->listener && r->listener->controller && !is_from_weir(r))
         return E_OK;
-    return in->node_id == node->id && slice_eq(in->cluster_id, SLICE(node->cluster_id))
-               ? E_OK
-               : E_REBOOTSTRAP_REQUIRED;
+    if (in->node_id != node->id)
+        return E_REBOOTSTRAP_REQUIRED;
+    if (slice_eq(in->cluster_id, SLICE(node->cluster_id)))
+        return E_OK;
+    /* A node that has yet to join a cluster may be the right one. */
+    return node->cluster_id[0] ? E_REBOOTSTRAP_REQUIRED : E_BROKER_NOT_AVAILABLE;
 }
 
 void api_versions(struct request *r)

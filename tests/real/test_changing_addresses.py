@@ -1,5 +1,6 @@
 """Nodes restart with new addresses, as pods do. Their resolver never learns of that, so no test can pass by waiting for it."""
 import itertools
+import shutil
 import time
 import urllib.request
 
@@ -110,6 +111,16 @@ def test_a_secured_voter_is_reached_at_its_new_address(tmp_path):
     for node, leave_behind in zip(pods.nodes, (other_cluster, black_hole)):
         pods.move(node, leave_behind)
         wait_for_probe(node)
+
+
+def test_a_voter_with_a_new_volume_gets_its_vote_back_at_its_new_address(tmp_path):
+    pods = Pods(tmp_path, 3)
+    pods.move(pods.nodes[0], lambda pods, node: shutil.rmtree(node.data))
+    wait_for_probe(pods.nodes[0])
+
+
+def test_a_node_that_has_yet_to_join_is_not_taken_for_a_stranger(tmp_path):
+    assert not any("another node responds" in node.output() for node in Pods(tmp_path, 3).nodes)
 
 
 def test_a_new_pod_does_not_join_the_cluster_that_has_an_old_address_of_its_own(tmp_path):

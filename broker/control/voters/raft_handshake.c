@@ -2,6 +2,7 @@
  * the address in the request. The response to ApiVersions shows whether the node there supports the quorum's
  * kraft.version. The response to RaftHello, sent with VoterId -1, gives its node id and directory id. */
 #include "base/call.h"
+#include "base/text.h"
 #include "broker/control/voters/raft_transport_internal.h"
 #include "metadata/features.h"
 #include <stdio.h>
@@ -82,6 +83,19 @@ static void hello_done(struct node_call *call)
     loop_return(&v->msg);
 }
 
+/* A call with a node id may reach the node even if its name fails (net/client/client.h). That must not hide a mistyped address, so it is
+ * only for one that controller.quorum.voters has too. */
+static struct target choose_target(const struct voter_check *v)
+{
+    int n;
+    const struct config_voter *voters = config_voters(v->transport->node->config, &n);
+
+    for (int i = 0; i < n; i++)
+        if (voters[i].id == v->node && voters[i].port == v->port && slice_is(v->host, voters[i].host))
+            return to_node_at(v->node, v->at);
+    return to_address(v->at);
+}
+
 static void send_check_hello(struct msg *call)
 {
     struct voter_check *v = container_of(call, struct voter_check, msg);
@@ -93,7 +107,7 @@ static void send_check_hello(struct msg *call)
     }
     dial_format_address(v->at, v->host, v->port);
     raft_hello_fill(v->transport, -1, &v->hello);
-    v->call = (struct node_call){.to = to_address(v->at),
+    v->call = (struct node_call){.to = choose_target(v),
                                  .api_key = API_RaftHello,
                                  .in = &v->hello,
                                  .arena = &v->arena,

@@ -41,13 +41,18 @@ static bool note_image(struct sweep *s, const struct image *image)
 
 /* ---- the roots ---- */
 
+static bool has_point(const struct object_id *sorted, int n, const struct object_id *id)
+{
+    return n > 0 && bsearch(id, sorted, (size_t)n, sizeof(*id), point_ids_compare);
+}
+
 /* A list has no checksum. But each point is named by the next one, and the last sweep has seen the newest. */
 static enum err check_listed(struct sweep *s, const struct object_id *id)
 {
     struct object_ref ref;
 
-    if (id->kind != OBJECT_POINT ||
-        (s->points.n > 0 && bsearch(id, s->points.v, (size_t)s->points.n, sizeof(*id), point_ids_compare)))
+    if (id->kind != OBJECT_POINT || has_point(s->points.v, s->points.n, id) ||
+        has_point(s->points.unconfirmed.v, s->points.unconfirmed.n, id))
         return E_OK;
     const enum err err = object_find_ref(s->call, id, &ref);
     if (!err)
@@ -56,7 +61,8 @@ static enum err check_listed(struct sweep *s, const struct object_id *id)
     return err == E_NOENT ? E_OK : err;
 }
 
-/* A receipt may still come, so these points stay as long as the next one that has its own. One that lacks an object has come too late. */
+/* A receipt may still come, so these points stay as long as the next one that has its own. One that can't be read stops nothing:
+ * it may have come too late, and no command could give it up. */
 static enum err mark_unconfirmed(struct sweep *s, struct marks *m)
 {
     for (int i = 0; i < s->points.unconfirmed.n; i++) {
@@ -67,7 +73,7 @@ static enum err mark_unconfirmed(struct sweep *s, struct marks *m)
         if (s->state.idle_ms >= s->settings.retention_ms ||
             (s->n_expired > 0 && point_ids_compare(id, &s->points.v[s->n_expired - 1]) < 0))
             *vector_add(&s->arena, &s->old_drafts) = *id;
-        else if ((err = mark_point(m, id, &previous)) && err != E_NOENT)
+        else if ((err = mark_point(m, id, &previous)) && !object_is_lost(err))
             return err;
     }
     return E_OK;

@@ -283,6 +283,29 @@ BUCKET_TEST(bucket_sweep, ignores_a_late_point)
     CHECK(listed.n == 1 && object_id_eq(&listed.v[0], &old.point.id));
 }
 
+static void lose_receipt(const struct object_id *point)
+{
+    const struct object_id receipt = point_receipt(point);
+
+    s3_server_remove(w.server, key_of(&receipt));
+}
+
+/* No command can give up a point without a receipt. So it must not stop the sweeper, even if it is damaged. */
+BUCKET_TEST(bucket_sweep, goes_on_without_a_receipt)
+{
+    struct sample old = sample_objects(), next = sample_objects();
+    struct object_id garbage = write_garbage();
+
+    CHECK_OK(point_write(&w.call, &old.point, INT64_MAX));
+    CHECK_OK(sweep_times(1));
+    lose_receipt(&old.point.id);
+    write_point_after(&next.point, old.point.id, 1);
+    CHECK(!sweep_times(MANY) && !exists(garbage) && exists(old.runs[2].index.id));
+    garbage = write_garbage();
+    stored(&old.point.id).p[20] ^= 1;
+    CHECK(!sweep_times(MANY) && !exists(garbage) && exists(next.runs[2].index.id));
+}
+
 /* Nothing goes while a topic is being restored, and the stamps of the other cluster cause no hold. */
 BUCKET_TEST(bucket_sweep, waits_for_a_restore)
 {

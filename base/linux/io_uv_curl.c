@@ -285,6 +285,8 @@ static void set_options(struct transfer *t)
     SET(t, CURLOPT_PASSWORD, call->password);
     SET(t, CURLOPT_PROXY, call->uses_proxy ? NULL : "");
     SET(t, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    SET(t, CURLOPT_FRESH_CONNECT, (long)call->never_repeats);
+    SET(t, CURLOPT_FORBID_REUSE, (long)call->never_repeats);
     SET(t, CURLOPT_NOSIGNAL, 1L);
     SET(t, CURLOPT_CONNECTTIMEOUT_MS, (long)call->timeout_ms);
     SET(t, CURLOPT_LOW_SPEED_LIMIT, 1L);

@@ -223,6 +223,7 @@ static enum err attempt(struct bucket_call *c, struct arena *a, const struct req
     http.n_headers = head.n_headers;
     http.content = r->content ? *r->content : SLICE_NULL;
     http.range = r->range;
+    http.never_repeats = c->never_repeats;
     r->body->len = 0;
     ++*r->count;
     if (!http_call(b->io, &http, r->body))

@@ -40,7 +40,7 @@ def serve(respond):
         protocol_version = "HTTP/1.1"
 
         def do_GET(self):
-            text = respond(self, self.rfile.read(int(self.headers.get("Content-Length", 0))).decode())
+            text = respond(self, self.rfile.read(int(self.headers.get("Content-Length", 0))).decode(errors="replace"))
             self.send_response(403 if text is None else 200)
             self.send_header("Content-Length", len(text or ""))
             self.end_headers()
@@ -101,7 +101,7 @@ def test_minio_lists_beyond_the_first_page(start_cluster, minio_bucket):
         return weir("backup", "list", "--json", *(f"--set={s}" for s in minio_bucket.settings)).stdout
 
     cluster = start_cluster("backup.interval.ms=500", nodes=1, bucket=minio_bucket)
-    until("there is a point", lambda: any("/points/" in name for name in minio_bucket.objects()))
+    until("there is a point", lambda: any("/receipts/" in name for name in minio_bucket.objects()))
     cluster.stop()
     before = points()
     run("curl", "--fail", "--parallel", *minio_bucket.curl_login, "-X", "PUT", "-d", "", minio_bucket.http_url(f"{cluster.id}/points/-[1-1000]"))
@@ -141,6 +141,22 @@ def test_connections_are_kept_by_a_server_that_ignores_ranges(check):
     s3 = PlainS3()
     check(*s3.settings, *KEY)
     assert (len(s3.headers), len(s3.connections)) == (4, 2)
+
+
+def test_no_point_is_sent_twice(tmp_path):
+    """By itself, libcurl repeats a request if a connection that it has kept closes without a response."""
+    points = []
+
+    def respond(request, body):
+        if request.command == "PUT" and "/points/" in request.path:
+            points.append(request.path)
+            raise ConnectionAbortedError
+        return "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>" if "list-type=2" in request.path else ""
+
+    node = Node(tmp_path, ["bucket.url=s3://weir", f"bucket.endpoint={serve(respond)}", *KEY, "backup.interval.ms=200"]).start()
+    node.wait_until("it has tried two points", lambda: len(set(points)) > 1)
+    node.stop()
+    assert len(points) == len(set(points))
 
 
 ISSUED = {"AccessKeyId": "issued", "SecretAccessKey": "TOP-SECRET", "Token": "a/token+="}

@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from confluent_kafka import OFFSET_BEGINNING, KafkaError, TopicPartition
+from confluent_kafka import OFFSET_BEGINNING, TIMESTAMP_CREATE_TIME, KafkaError, TopicPartition
 
 from harness import clients, wire
 from harness.cleanup import at_end
@@ -28,11 +28,11 @@ NOT_LEADER, POLICY_VIOLATION, INVALID_RECORD = 6, 44, 87
 
 
 def await_point(bucket, cluster):
-    """The next point may have been cut before this call, but not the one after it."""
+    """The next point may have been cut before this call, but not the one after it. That has its receipt when a third follows."""
     def count():
         return sum(name.startswith(f"{cluster.id}/points/") for name in bucket.objects())
     before = count()
-    until("two more restore points", lambda: count() >= before + 2)
+    until("three more restore points", lambda: count() >= before + 3)
 
 
 def burn_down(cluster):
@@ -359,6 +359,39 @@ def transactional_producer(cluster, name="p"):
 
 def objects_of(bucket, cluster, folder):
     return {bucket.path / name for name in bucket.objects() if name.startswith(f"{cluster.id}/{folder}/")}
+
+
+def first_batch(cluster, topic):
+    """Base offset, attributes, base sequence and number of records, as on the disk."""
+    return struct.unpack_from(">q13xh30xii", min((cluster.nodes[0].data / f"{topic}-0").glob("*.log")).read_bytes())
+
+
+@pytest.mark.parametrize("codec, outcome", [("zstd", "commit"), ("lz4", "abort"), ("gzip", None)])
+def test_a_batch_loses_only_its_deleted_records(tmp_path, start_cluster, bucket, codec, outcome):
+    """It stays compressed, and a part of its transaction."""
+    cluster = start_cluster(*QUICK, *ALONE, nodes=1)
+    clients.create_topic(cluster, "t", config={"retention.ms": "-1"})
+    producer = clients.producer(cluster, {"transactional.id": "p", "compression.type": codec, "linger.ms": 10000})
+    producer.list_topics("t", timeout=LIMIT)
+    producer.init_transactions(LIMIT)
+    producer.begin_transaction()
+    records = [(n, (TIMESTAMP_CREATE_TIME, 1000 - n), b"%d" % n, b"%0100d" % n) for n in range(10)]
+    for _, (_, timestamp), key, value in records:
+        producer.produce("t", value, key, timestamp=timestamp)
+    assert producer.flush(LIMIT) == 0
+    if outcome:
+        getattr(producer, f"{outcome}_transaction")(LIMIT)
+    _, attributes, _, count = first_batch(cluster, "t")
+    assert attributes & 7 and count == 10
+    (tmp_path / "start.json").write_text(json.dumps({"partitions": [{"topic": "t", "partition": 0, "offset": 3}], "version": 1}))
+    cluster.weir("delete-records", "--offset-json-file", tmp_path / "start.json")
+    await_point(bucket, cluster)
+
+    cluster.weir("restore --yes --topic t --as copy")
+    assert first_batch(cluster, "copy") == (3, attributes, 3, 7)
+    write(cluster, "copy", [10])
+    *restored, last = read(cluster, "copy")
+    assert restored == (records[3:] if outcome == "commit" else []) and last[0] == 11
 
 
 def test_a_lost_marker_commits_no_aborted_transaction(start_cluster, bucket):

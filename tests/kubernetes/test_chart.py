@@ -81,6 +81,7 @@ def test_commands_have_the_flags_that_the_pods_give_them():
     ({"security": {"enable": False}}, "'enable' not allowed"),
     ({"replicas": 2}, "1, or at least 3"),
     ({"settings": {"log.dirs": "/tmp"}}, "Remove log.dirs"),
+    ({"settings": {"secure.host.names": "a"}}, "Remove secure.host.names"),
     ({"external": {**ON, "type": "LoadBalancer"}}, "set external.host"),
     ({"security": {"authoritySecret": "mine"}, "sql": ON}, "set sql.tlsSecret"),
     ({"security": OFF, **DECLARED}, "users need security")])

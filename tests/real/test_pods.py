@@ -115,6 +115,27 @@ def test_pods_stay_one_cluster_as_they_come_and_go(tmp_path):
     assert first.weir("api-versions").stdout.count("rack: null") == 4
 
 
+def test_two_empty_volumes_do_not_outvote_the_third(tmp_path):
+    """They begin no cluster, and get their votes after a recovery."""
+    *emptied, survivor = pods = make_pods(tmp_path, 3)
+    start(pods)
+    clients.create_topic(survivor, "kept", assignment=[[1, 2, 3]])
+    survivor.weir("produce --topic kept", input="a record\n")
+    for pod in pods:
+        pod.kill()
+    for pod in emptied:
+        give_new_volume(pod)
+        pod.start(wait=False)
+    for pod in emptied:
+        pod.wait_for_output("waits for 127.0.0.1")
+    (tmp_path / "server.properties").write_text("\n".join([*survivor.settings, f"log.dirs={survivor.data}"]))
+    weir("quorum", "recover", "--config", tmp_path / "server.properties", "--give-up-the-other-voters")
+    survivor.start()
+    wait_for_votes([pod.wait_ready() for pod in pods])
+    clients.wait_in_sync(survivor, "kept")
+    assert survivor.weir("consume --topic kept --from-beginning --max-messages 1").stdout == "a record\n"
+
+
 def test_clients_reach_a_pod_by_each_name_with_mounted_secrets(tmp_path):
     outside, page = free_port(), free_port()
     [pod] = make_pods(tmp_path, 1, *mount_secrets(tmp_path, "rsa:2048"), "cluster.voters=1", "secure.host.names=weir.default.svc",

@@ -43,7 +43,7 @@ bucket.{{ $key }}={{ $value }}
 {{- end }}
 
 {{- range $key, $value := .Values.settings }}
-{{- if regexMatch "^((node|broker)\\.id|cluster\\.(pods|voters|nodes|join)|log\\.dirs?|secure|metrics\\.(listener|security\\.protocol))$" $key }}
+{{- if regexMatch "^((node|broker)\\.id|cluster\\.(pods|voters|nodes|join)|log\\.dirs?|secure(\\..+)?|metrics\\.(listener|security\\.protocol))$" $key }}
 {{- fail (print "Remove " $key " from the settings: the chart decides it") }}
 {{- else if not (kindIs "invalid" $value) }}
 {{ $key }}={{ include "weir.text" $value | replace "\\" "\\\\" | replace "\n" "\\n" }}

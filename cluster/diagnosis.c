@@ -475,20 +475,21 @@ static bool is_awaited(const struct view *v, const struct view_replica *r)
 
 enum finding_id partition_problem(const struct view *v, const struct view_partition *p)
 {
-    int in_sync = 0, stopped = 0, adding = 0, awaited = 0;
+    int in_sync = 0, stopped = 0, adding = 0, counted = 0, awaited = 0;
 
     for (const struct view_replica *r = p->v; r < p->v + p->n; r++) {
         in_sync += r->in_sync;
         stopped += r->in_sync && !is_broker_up(v, r->broker);
         adding += r->adding;
+        counted += !r->adding || r->in_sync;
         awaited += is_awaited(v, r);
     }
     if (p->leader < 0 && awaited > 0 && p->n > 1)
         return FINDING_LEADER_AWAITED;
     if (p->leader < 0 || !is_broker_up(v, p->leader))
         return FINDING_PARTITIONS_OFFLINE;
-    /* The effective min.insync.replicas is at most the number of replicas. */
-    if (in_sync - stopped < (p->min_isr < p->n ? p->min_isr : p->n))
+    /* The effective min.insync.replicas is at most the number of replicas, without those that are still being copied. */
+    if (in_sync - stopped < (p->min_isr < counted ? p->min_isr : counted))
         return FINDING_UNDER_MIN_ISR;
     if (stopped > 0 && v->controller < 0)
         return FINDING_ISR_STUCK;

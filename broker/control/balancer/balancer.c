@@ -280,7 +280,6 @@ static void begin_planning(struct round *r)
     r->input = (struct round_input){.image = r->image,
                                     .mode = mode_of(c),
                                     .moves_max = (int)config_int(c, C_balancer_max_moves),
-                                    .default_min_isr = (int)config_int(c, C_min_insync_replicas),
                                     .leader_rack =
                                         arena_copy(&r->arena, SLICE(config_str(c, C_balancer_leader_rack))),
                                     .is_under_way = b->last && b->last->plan.is_under_way};

@@ -22,17 +22,12 @@ static void add_topic(struct planning *x, const struct image_topic *t)
 {
     const struct image *image = x->in->image;
     const struct slice enable = image_config(image, CONFIG_TOPIC, t->name, "balancer.enable");
-    const struct slice own_min_isr = image_config(image, CONFIG_TOPIC, t->name, SETTING_MIN_ISR);
     struct image_partitions partitions = image_partitions_from(t, 0);
     bool is_pinned = enable.p && !slice_is_true(enable);
-    int64_t min_isr;
 
-    if (!own_min_isr.p || !slice_int(slice_trim(own_min_isr), 1, INT32_MAX, &min_isr))
-        min_isr = x->in->default_min_isr;
     for (const struct image_partition *p; (p = image_partitions_next(&partitions));) {
-        x->view.partitions[x->view.n_partitions++] = image_view_partition(x->work, t, p, (int)min_isr);
+        x->view.partitions[x->view.n_partitions++] = image_view_partition(x->work, t, p, 0);
         x->view.moving += p->n_adding + p->n_removing > 0;
-        is_pinned |= p->n_replicas - p->n_adding < min_isr;
     }
     if (is_pinned)
         *vector_add(x->work, &x->pinned) = t->name;

@@ -6,8 +6,7 @@
  * Always: 1. Only BALANCER_ON begins a step or unregisters a broker. Moves that have begun are seen to their end in every mode.
  *         2. Only own moves are cancelled: if their target is gone, is leaving or can't write. A move that isn't urgent also gives way
  *            when another replica of its partition has to be replaced.
- *         3. No step begins while a broker runs that wouldn't throttle it.
- *         4. A topic with fewer replicas than its min.insync.replicas is pinned, because it takes no writes with acks=all during a move. */
+ *         3. No step begins while a broker runs that wouldn't throttle it. */
 #pragma once
 #include "broker/control/balancer/state.h"
 #include "broker/control/balancer/watch.h"
@@ -26,7 +25,6 @@ struct round_input {
     VECTOR(struct round_broker) brokers; /* those of the image, by id */
     enum balancer_mode mode;
     int moves_max;
-    int default_min_isr;
     struct slice leader_rack;
     bool is_under_way; /* as the last plan has it */
 };

@@ -110,8 +110,8 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
                                              .active = b && !b->reg.fenced && !b->reg.in_controlled_shutdown,
                                              .image_epoch = b ? b->reg.epoch : -1};
     }
-    s.min_isr = s.n > 0 ? (int32_t)min_isr_setting(ps, topic->name) : 1;
-    move_apply_metadata(p, topic, ip, s.min_isr);
+    s.min_isr = s.n > 0 ? move_limit_min_isr(topic, ip, (int32_t)min_isr_setting(ps, topic->name)) : 1;
+    move_apply_metadata(p, topic, ip);
     if (replication_apply_state(&p->rep, ps->heap, &s, partitions_now_ms(ps))) {
         if (led && p->rep.role != ROLE_LEADER)
             waits_end(p, E_NOT_LEADER_OR_FOLLOWER);

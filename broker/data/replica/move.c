@@ -2,9 +2,10 @@
  *
  * balancer.bytes.per.second applies to the *backlog* of a move that the balancer has begun (metadata/balancing.h): the records that
  * existed when this broker learned of the move. Later ones are copied at full speed, or a busy partition's move would never end. Nothing
- * is backlog for a member of the ISR, or if the move itself stops the producers: with fewer replicas than min.insync.replicas. */
+ * is backlog for a member of the ISR. */
 #include "broker/data/replica/partitions_internal.h"
 #include "metadata/balancing.h"
+#include "metadata/election/witnesses.h"
 
 void move_init_partition(struct partition *p)
 {
@@ -12,7 +13,7 @@ void move_init_partition(struct partition *p)
 }
 
 void move_apply_metadata(struct partition *p, const struct image_topic *topic,
-                         const struct image_partition *ip, int32_t min_isr)
+                         const struct image_partition *ip)
 {
     struct partition_move *m = &p->move;
     const int32_t old_target = m->target;
@@ -22,11 +23,26 @@ void move_apply_metadata(struct partition *p, const struct image_topic *topic,
     partition_record(topic, ip, &record);
     m->is_joining = ids_has(r->adding, p->rep.self) && !ids_has(r->isr, p->rep.self);
     m->target = own_move_find(p->all->owner->image, r) ? r->adding.v[0] : -1;
-    m->is_throttled = m->target >= 0 && !ids_has(r->isr, m->target) && r->replicas.n > min_isr;
+    m->is_throttled = m->target >= 0 && !ids_has(r->isr, m->target);
     if (m->target != old_target)
         m->backlog_end = INT64_MAX;
     if (r->leader == p->rep.self)
         move_note_leader_end(p, log_end(p->log));
+}
+
+/* A write needs no more replicas than the partition has. A new one counts only once it could be elected, or a topic with a single replica
+ * would refuse writes while it is copied. The controller counts it from the start, as Kafka's does. Its ELR is right all the same: a write
+ * that fewer than min.insync.replicas have is on every replica that could be elected. */
+int32_t move_limit_min_isr(const struct image_topic *topic, const struct image_partition *ip, int32_t setting)
+{
+    struct meta_record record;
+    const struct record_partition *r = &record.partition;
+    int32_t counted = 0;
+
+    partition_record(topic, ip, &record);
+    for (const int32_t *id = r->replicas.v; id < r->replicas.v + r->replicas.n; id++)
+        counted += !ids_has(r->adding, *id) || *id == r->leader || is_witness_of(r, *id);
+    return setting < counted ? setting : counted;
 }
 
 void move_note_leader_end(struct partition *p, int64_t end)

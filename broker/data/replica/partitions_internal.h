@@ -267,7 +267,9 @@ int verifications_count(const struct partitions *ps);
 /* ---- move.c ---- */
 void move_init_partition(struct partition *p);
 void move_apply_metadata(struct partition *p, const struct image_topic *topic,
-                         const struct image_partition *ip, int32_t min_isr);
+                         const struct image_partition *ip);
+int32_t move_limit_min_isr(const struct image_topic *topic, const struct image_partition *ip,
+                           int32_t setting);
 void move_note_leader_end(struct partition *p, int64_t end);
 /* A reassignment adds this replica, and it isn't in the ISR. */
 bool move_is_joining(const struct partition *p);

@@ -86,7 +86,7 @@ void replication_drop(struct replication *r, struct heap *h);
 /* The partition as the newest image has it. */
 struct replication_state {
     int32_t leader, leader_epoch, partition_epoch;
-    int32_t min_isr;                /* as configured */
+    int32_t min_isr;                /* move_limit_min_isr() */
     int64_t log_end;                /* includes records that aren't synced yet */
     int64_t tiered_end;             /* 0: nothing is tiered */
     bool owes_epoch;                /* partition_owes_epoch() */

@@ -34,7 +34,7 @@ static void start(struct world *w, int replicas, int slow_node)
 
     own[slow_node] = "balancer.bytes.per.second=100000";
     three_nodes_init_each(&w->nodes, 1, own);
-    w->topic = three_nodes_topic(&w->nodes, 1, replicas, SETTING_MIN_ISR, "1");
+    w->topic = three_nodes_topic(&w->nodes, 1, replicas, SETTING_MIN_ISR, "2");
     produce(w, 40 * BATCHES_AT_RATE);
     CHECK_EQ(set_for(w, "", "balancer.interval.ms", "500"), 0);
     CHECK_EQ(set_for(w, "", "balancer.mode", "on"), 0);
@@ -112,6 +112,23 @@ TEST(balancer, a_copy_is_on_disk_when_its_move_ends)
     three_nodes_drop(&w.nodes);
 }
 
+/* A topic with fewer replicas than min.insync.replicas takes writes with acks=all during its throttled move, and they arrive. */
+TEST(balancer, a_single_replica_takes_writes_while_it_moves)
+{
+    struct world w;
+
+    start(&w, 1, 2);
+    begin_to_empty(&w, "1,2");
+    three_nodes_run(&w.nodes, 10000);
+    const struct ProduceResponse *out =
+        three_nodes_request(&w.nodes, 0, three_nodes_produce_in(&w.nodes, 0, w.topic, 0, -1, 1));
+    CHECK(out->responses.v[0].partition_responses.v[0].error_code == 0 && is_moving(&w));
+    const int64_t bytes = three_nodes_replica_size(&w.nodes, 0, 0);
+    CHECK(sim_run(w.nodes.sim, has_moved, &w, 60 * NS_PER_S));
+    CHECK_EQ(three_nodes_replica_size(&w.nodes, 2, 0), bytes);
+    three_nodes_drop(&w.nodes);
+}
+
 /* Every node shows a move, and the active controller its progress. Its entry gives no node new settings. */
 TEST(balancer, a_move_is_shown_and_reconfigures_nothing)
 {
@@ -139,7 +156,8 @@ TEST(balancer, senseless_settings_are_refused)
     struct world w;
 
     three_nodes_init(&w.nodes, 1);
-    CHECK(set_for(&w, "", SETTING_BALANCER_LEAVING, "4,five") && set_for(&w, "", SETTING_BALANCER_LEAVING, "-1"));
+    CHECK(set_for(&w, "", SETTING_BALANCER_LEAVING, "4,five") &&
+          set_for(&w, "", SETTING_BALANCER_LEAVING, "-1"));
     CHECK(set_for(&w, "1", "balancer.mode", "on") && set_for(&w, "1", SETTING_BALANCER_MOVES, "v1"));
     CHECK_EQ(set_for(&w, "1", "balancer.bytes.per.second", "1"), 0);
     three_nodes_drop(&w.nodes);

@@ -46,13 +46,15 @@ static void start(struct cluster *c, int32_t kafka_broker)
 
 static struct round_input input_of(struct cluster *c)
 {
-    static struct DescribeLogDirsResponse_DescribeLogDirsResult dir = {.total_bytes = 1LL << 40, .usable_bytes = 1LL << 40};
+    static struct DescribeLogDirsResponse_DescribeLogDirsResult dir = {.total_bytes = 1LL << 40,
+                                                                       .usable_bytes = 1LL << 40};
     static const struct DescribeLogDirsResponse DIRS = {.results = {&dir, 1}};
     static const struct NodeStatusResponse STATUS;
-    struct round_input in = {.image = ctl_image(c->w.c), .mode = BALANCER_ON, .moves_max = 1, .default_min_isr = 2};
+    struct round_input in = {.image = ctl_image(c->w.c), .mode = BALANCER_ON, .moves_max = 1};
 
     for (int id = 1; id <= 4; id++)
-        *vector_add(&c->w.arena, &in.brokers) = (struct round_broker){.id = id, .dirs = &DIRS, .status = &STATUS};
+        *vector_add(&c->w.arena, &in.brokers) =
+            (struct round_broker){.id = id, .dirs = &DIRS, .status = &STATUS};
     return in;
 }
 
@@ -67,7 +69,7 @@ static const struct {
                   {BALANCER_PROPOSE, .proposals = 1},
                   {.mode = BALANCER_OFF},
                   {BALANCER_ON, .setting = "balancer.enable", .value = "false"},
-                  {BALANCER_ON, .setting = SETTING_MIN_ISR, .value = "4"},
+                  {BALANCER_ON, .setting = SETTING_MIN_ISR, .value = "4", .steps = 1},
                   {BALANCER_ON, .is_damaged = true, .pause = "repaired"},
                   {BALANCER_ON, .kafka_broker = 2, .pause = "broker 2 runs Kafka"}};
 
@@ -114,7 +116,9 @@ TEST_EACH(balancer_round, only_a_hopeless_move_is_cancelled, ENDINGS)
     struct round_input in = input_of(&c);
     struct round_plan plan = round_plan(&c.w.arena, &in);
     cluster_call(&c, decide_balancing, &plan.decision, &done, 0);
-    const int32_t from = done.begun.v[0].from, id = row->who == TARGET ? 4 : row->who == SOURCE ? from : from % 3 + 1;
+    const int32_t from = done.begun.v[0].from, id = row->who == TARGET   ? 4
+                                                    : row->who == SOURCE ? from
+                                                                         : from % 3 + 1;
     if (row->phase >= PHASE_DOWN)
         CHECK(cluster_fence(&c, id));
     if (row->is_leaving)

@@ -11,6 +11,7 @@ struct planning {
     struct view view;
     VECTOR(struct slice) pinned;
     VECTOR(int32_t) leaving, gone, unsettled;
+    int copying; /* own moves that make progress */
     struct round_plan plan;
 };
 
@@ -184,10 +185,23 @@ static bool must_cancel(const struct planning *x, const struct own_move *m, cons
     return is_given_up(x, m->to) || ids_has(IDS(x->leaving), m->to) || is_target_unwritable(x, m, p);
 }
 
+/* A broker that is given up, and without which the move can't end: the partition has no leader, or too few others are in sync. */
+static int32_t find_missed_broker(const struct planning *x, const struct own_move *m,
+                                  const struct view_partition *p)
+{
+    const bool has_arrived = ids_has(partition_isr(partition_of_move(x, m)), m->to);
+
+    for (const struct view_replica *r = p->v; r < p->v + p->n; r++)
+        if (!r->adding && is_given_up(x, r->broker) && (p->leader == NOBODY || (has_arrived && !r->removing)))
+            return r->broker;
+    return NOBODY;
+}
+
 static void review_move(struct planning *x, const struct own_move *m)
 {
     const struct view_partition *p = find_partition(x, m->topic, m->index);
     const struct view_replica *copy = view_replica(p, m->to);
+    const int32_t missed = find_missed_broker(x, m, p);
     struct balancer_state *s = &x->plan.state;
     struct balancer_move *shown = vector_add(x->result, &s->moves);
 
@@ -196,6 +210,11 @@ static void review_move(struct planning *x, const struct own_move *m)
     shown->copied = copy && copy->size > 0 ? copy->size : 0;
     s->steps_left++;
     s->bytes_left = count_add(s->bytes_left, shown->bytes - shown->copied);
+    x->copying += missed == NOBODY && p->leader != NOBODY && broker_is_unfenced(x->in->image, m->to);
+    if (missed != NOBODY && !s->obstacle)
+        s->obstacle = arena_printf(x->result, "the move of %.*s-%d can't end without broker %d: start it%s",
+                                   SLICE_ARG(p->topic), p->id, missed,
+                                   p->leader == NOBODY ? "" : ", or reassign the partition");
     if (must_cancel(x, m, p))
         add_step(x, m, (struct ids){0});
 }
@@ -233,7 +252,7 @@ static void plan_steps(struct planning *x)
                                      .pinned = {x->pinned.v, x->pinned.n},
                                      .leader_rack = x->in->leader_rack,
                                      .copies_max =
-                                         x->in->moves_max > s->moves.n ? x->in->moves_max - s->moves.n : 0,
+                                         x->in->moves_max > x->copying ? x->in->moves_max - x->copying : 0,
                                      .is_under_way = x->plan.is_under_way};
     const struct balance_round next = balance_next(x->work, &in);
 
@@ -242,9 +261,9 @@ static void plan_steps(struct planning *x)
     s->steps_left += next.steps_left;
     s->bytes_left = count_add(s->bytes_left, next.bytes_left);
     s->pause = next.pause ? arena_str(x->result, SLICE(next.pause)) : NULL;
-    s->obstacle = next.obstacle ? arena_str(x->result, SLICE(next.obstacle)) : NULL;
-    x->plan.is_under_way =
-        x->plan.decision.steps.n > 0 || (in.is_under_way && (s->steps_left > 0 || s->pause));
+    s->obstacle = next.obstacle ? arena_str(x->result, SLICE(next.obstacle)) : s->obstacle;
+    /* A new order alone doesn't count, or each new topic would make small differences of size a reason to copy. */
+    x->plan.is_under_way = s->moves.n > 0 || (in.is_under_way && (s->steps_left > 0 || s->pause));
 }
 
 struct round_plan round_plan(struct arena *a, const struct round_input *in)

@@ -6,7 +6,8 @@
  * Always: 1. Only BALANCER_ON begins a step or unregisters a broker. Moves that have begun are seen to their end in every mode.
  *         2. Only own moves are cancelled: if their target is gone, is leaving or can't write. A move that isn't urgent also gives way
  *            when another replica of its partition has to be replaced.
- *         3. No step begins while a broker runs that wouldn't throttle it. */
+ *         3. No step begins while a broker runs that wouldn't throttle it.
+ *         4. A move that waits for a broker or a leader doesn't count against moves_max, so it holds up no other. */
 #pragma once
 #include "broker/control/balancer/state.h"
 #include "broker/control/balancer/watch.h"

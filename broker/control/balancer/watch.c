@@ -40,12 +40,13 @@ enum broker_phase watch_phase(const struct watched_broker *b, int64_t settle_ms,
                               int64_t now_ms)
 {
     const bool is_recent = now_ms - b->changed_ms < settle_ms;
+    const int64_t down_ms = now_ms - b->fenced_ms;
 
     if (!b->fenced)
         return is_recent || b->stopping ? PHASE_UNSETTLED : PHASE_RUNNING;
-    if (is_recent)
-        return PHASE_JUST_DOWN;
-    return replace_after_ms >= 0 && now_ms - b->fenced_ms >= replace_after_ms ? PHASE_GONE : PHASE_DOWN;
+    if (replace_after_ms >= 0 && down_ms >= replace_after_ms && down_ms >= settle_ms)
+        return PHASE_GONE;
+    return is_recent ? PHASE_JUST_DOWN : PHASE_DOWN;
 }
 
 int64_t watch_rest_ms(enum round_urgency urgency, int64_t interval_ms, int64_t planning_ms)

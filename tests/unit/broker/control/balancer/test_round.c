@@ -26,6 +26,8 @@ TEST(balancer_round, a_broker_is_gone_by_the_controllers_own_time)
     CHECK_EQ(phase_at(&c, &w, 2050), PHASE_JUST_DOWN);
     CHECK_EQ(phase_at(&c, &w, 2099), PHASE_DOWN);
     CHECK_EQ(phase_at(&c, &w, 2100), PHASE_GONE);
+    CHECK_OK(cluster_register(&c, 1, NULL, false));
+    CHECK_EQ(phase_at(&c, &w, 2101), PHASE_GONE);
     CHECK_EQ(watch_phase(&w.v[0], SETTLE_MS, -1, INT32_MAX), PHASE_DOWN);
     watch_clear(&w, c.w.heap);
     CHECK_EQ(phase_at(&c, &w, 3000), PHASE_JUST_DOWN);
@@ -129,5 +131,58 @@ TEST_EACH(balancer_round, only_a_hopeless_move_is_cancelled, ENDINGS)
     plan = round_plan(&c.w.arena, &in);
     cluster_call(&c, decide_balancing, &plan.decision, &done, 0);
     CHECK(done.begun.n == 1 && done.cancelled.n == row->is_cancelled);
+    cluster_stop(&c);
+}
+
+static struct round_plan run_round(struct cluster *c, int32_t gone)
+{
+    struct round_input in = input_of(c);
+
+    if (gone)
+        in.brokers.v[gone - 1].phase = PHASE_GONE;
+    const struct round_plan plan = round_plan(&c->w.arena, &in);
+    cluster_call(c, decide_balancing, &plan.decision, &(struct balancing_done){0}, 0);
+    return plan;
+}
+
+static void start_empty(struct cluster *c)
+{
+    cluster_start(c);
+    for (int i = 1; i <= 4; i++)
+        cluster_join(c, i, NULL);
+}
+
+static const int FACTORS[] = {1, 2};
+
+/* The last replica of t dies while the first one moves. The operator hears of that move, and the dead broker's other replicas are replaced. */
+TEST_EACH(balancer_round, a_move_that_cannot_end_holds_up_no_other, FACTORS)
+{
+    struct cluster c;
+
+    start_empty(&c);
+    cluster_place(&c, "t", *row, (int32_t[]){1, 2});
+    cluster_set(&c, CONFIG_TOPIC, "t", SETTING_MIN_ISR, "2");
+    cluster_place(&c, "u", 2, (int32_t[]){4, *row});
+    cluster_set(&c, CONFIG_BROKER, "", SETTING_BALANCER_LEAVING, "1");
+    const int32_t to = run_round(&c, 0).state.moves.v[0].to;
+    CHECK(cluster_fence(&c, *row));
+    if (*row == 2)
+        CHECK_OK(cluster_propose(&c, arena_printf(&c.w.arena, "1%d", to)));
+    const char *obstacle = run_round(&c, *row).state.obstacle;
+    CHECK(obstacle && strstr(obstacle, "t-0 can't end"));
+    CHECK(ids_has(cluster_part(&c, "u", 0)->removing, *row));
+    cluster_stop(&c);
+}
+
+/* New leaders don't lower the threshold for copies. */
+TEST(balancer_round, a_reorder_leaves_the_cluster_at_rest)
+{
+    struct cluster c;
+
+    start_empty(&c);
+    cluster_place(&c, "t", 3, (int32_t[]){1, 2, 3});
+    cluster_place(&c, "u", 3, (int32_t[]){1, 2, 4});
+    const struct round_plan plan = run_round(&c, 0);
+    CHECK(plan.decision.steps.n == 1 && !plan.is_under_way);
     cluster_stop(&c);
 }

@@ -77,7 +77,8 @@ struct view_partition {
     int32_t leader; /* -1: none */
     struct view_replica *v;
     int n;
-    int min_isr; /* min.insync.replicas; 0: not read */
+    int min_isr;    /* min.insync.replicas; 0: not read */
+    bool is_tiered; /* only the balancer reads this */
 };
 
 /* Records that no replica has. */

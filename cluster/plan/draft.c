@@ -85,12 +85,19 @@ static void add_partition(struct draft *d, const struct view_partition *seen,
     p->topic->n_replicas += p->n;
 }
 
+/* A copy of a tiered partition leaves out what the bucket has. If no other replica keeps the former size, its new broker would still seem
+ * empty, and get more and more. */
+static int64_t lasting_size(const struct planned *p)
+{
+    return p->seen->is_tiered && p->n == 1 ? 0 : p->size;
+}
+
 static void weigh_partitions(struct draft *d, int64_t negligible_bytes)
 {
     int64_t sum[MEASURES] = {0};
 
     for (const struct planned *p = d->parts; p < d->parts + d->n_parts; p++) {
-        sum[BYTES] += p->n * p->size;
+        sum[BYTES] += p->n * lasting_size(p);
         sum[REPLICAS] += p->n;
     }
     for (int m = 0; m < MEASURES; m++)
@@ -99,14 +106,14 @@ static void weigh_partitions(struct draft *d, int64_t negligible_bytes)
         negligible_bytes = d->mean[BYTES] / NEGLIGIBLE_FRACTION;
     d->negligible_size = negligible_bytes / d->mean[REPLICAS];
     for (struct planned *p = d->parts; p < d->parts + d->n_parts; p++) {
-        p->weight = p->size > d->negligible_size ? p->size : 0;
+        p->weight = lasting_size(p) > d->negligible_size ? p->size : 0;
         planned_count(p, 1);
     }
 }
 
 static int size_class(const struct planned *p)
 {
-    return p->size ? __builtin_clzll((uint64_t)p->size) : SIZE_CLASSES - 1;
+    return lasting_size(p) ? __builtin_clzll((uint64_t)p->size) : SIZE_CLASSES - 1;
 }
 
 /* A counting sort by powers of two. */

@@ -61,7 +61,7 @@ struct planned {
     struct planned_topic *topic;
     struct planned_replica *v; /* the preferred leader first */
     int64_t size;
-    int64_t weight; /* its size, or 0 if that is negligible */
+    int64_t weight; /* its size, or 0 if that is negligible or a move would shrink it */
     int n;
     enum freedom freedom;
     bool is_moving, is_changed;

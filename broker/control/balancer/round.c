@@ -3,6 +3,7 @@
 #include "cluster/findings.h"
 #include "cluster/image_view.h"
 #include "metadata/decide/change.h"
+#include "metadata/kinds/tiers.h"
 #include "proto_gen.h"
 
 struct planning {
@@ -19,15 +20,27 @@ struct planning {
 
 /* ---- the view ---- */
 
+static bool has_bucket_failure(const struct round_input *in)
+{
+    for (const struct round_broker *b = in->brokers.v; b < in->brokers.v + in->brokers.n; b++)
+        if (b->status && b->status->bucket.failure.len > 0)
+            return true;
+    return false;
+}
+
 static void add_topic(struct planning *x, const struct image_topic *t)
 {
     const struct image *image = x->in->image;
     const struct slice enable = image_config(image, CONFIG_TOPIC, t->name, "balancer.enable");
     struct image_partitions partitions = image_partitions_from(t, 0);
-    bool is_pinned = enable.p && !slice_is_true(enable);
+    const bool is_tiered = topic_is_tiered(image, t->name);
+    const bool is_pinned = (enable.p && !slice_is_true(enable)) || (is_tiered && has_bucket_failure(x->in));
 
     for (const struct image_partition *p; (p = image_partitions_next(&partitions));) {
-        x->view.partitions[x->view.n_partitions++] = image_view_partition(x->work, t, p, 0);
+        struct view_partition *seen = &x->view.partitions[x->view.n_partitions++];
+
+        *seen = image_view_partition(x->work, t, p, 0);
+        seen->is_tiered = is_tiered;
         x->view.moving += p->n_adding + p->n_removing > 0;
     }
     if (is_pinned)

@@ -461,6 +461,23 @@ TEST_EACH(balance, changing_sizes_come_to_rest, SWINGS)
     world_drop(w);
 }
 
+/* A tiered partition is small after its move, and then grows again. The new broker gets just its share all the same. */
+TEST(balance, single_tiered_replicas_come_to_rest)
+{
+    struct world *w = world_new("--", 1000 * GB);
+
+    add(w, 'a', 20, 10 * GB, IDS(0));
+    for (int round = 0; round < 40; round++) {
+        for (int i = 0; i < 20; i++) {
+            w->partitions[i].is_tiered = true;
+            resize(w, &w->partitions[i], round < 20 && w->replicas[i][0].broker == 1 ? GB : 10 * GB);
+        }
+        run_round(w);
+    }
+    CHECK_EQ(w->copies, 10);
+    world_drop(w);
+}
+
 /* Absurd sizes from a broker overflow nothing. */
 TEST(balance, absurd_sizes_are_limited)
 {

@@ -186,3 +186,21 @@ TEST(balancer_round, a_reorder_leaves_the_cluster_at_rest)
     CHECK(plan.decision.steps.n == 1 && !plan.is_under_way);
     cluster_stop(&c);
 }
+
+/* A new broker gets no tiered partitions until it can use the bucket. */
+TEST(balancer_round, tiered_topics_wait_for_the_bucket)
+{
+    struct UpdateFeaturesRequest_FeatureUpdateKey tiers = {
+        .feature = SLICE(FEATURE_WEIR), .max_version_level = WEIR_VERSION_TIERS, .upgrade_type = 1};
+    struct cluster c;
+
+    start(&c, 0);
+    cluster_call(&c, decide_update_features, &(struct UpdateFeaturesRequest){.feature_updates = {&tiers, 1}},
+                 &(struct UpdateFeaturesResponse){0}, 2);
+    cluster_set(&c, CONFIG_TOPIC, "t", "remote.storage.enable", "true");
+    struct round_input in = input_of(&c);
+    CHECK_EQ(round_plan(&c.w.arena, &in).decision.steps.n, 1);
+    in.brokers.v[3].status = &(struct NodeStatusResponse){.bucket.failure = SLICE("it has no bucket.url")};
+    CHECK_EQ(round_plan(&c.w.arena, &in).decision.steps.n, 0);
+    cluster_stop(&c);
+}

@@ -1,5 +1,6 @@
 /* A round: finds out what must wait, drafts the whole plan for the rest, and picks its first steps. */
 #include "cluster/balance.h"
+#include "base/units.h"
 #include "cluster/plan/draft.h"
 #include <stdlib.h>
 
@@ -139,6 +140,22 @@ static void restrict_partitions(struct draft *d, struct view_names pinned)
         }
 }
 
+/* A small disk is the operator's choice. Other files on it may be an oversight, such as the old replicas of a broker that was gone. */
+static const char *find_cluttered_disk(const struct draft *d)
+{
+    for (const struct candidate *c = d->candidates; c < d->candidates + d->n_candidates; c++)
+        for (int i = 0; i < c->open_disks.n && c->lacks_room && c->copies == 0; i++) {
+            const struct disk *disk = c->open_disks.v[i];
+
+            if (disk->used - disk->logs > disk->total / 4)
+                return arena_printf(d->a,
+                                    "broker %d has no room for its share, because other files take %s of its "
+                                    "disk: remove some, such as directories that end in -stray",
+                                    c->broker->id, text_of_bytes(d->a, disk->used - disk->logs));
+        }
+    return NULL;
+}
+
 /* Returns the pause. */
 static const char *pursue_goals(struct draft *d, const struct balance_input *in)
 {
@@ -161,7 +178,8 @@ static const char *pursue_goals(struct draft *d, const struct balance_input *in)
         d->obstacle = NULL; /* the brokers that return may remove it */
     if (pause)
         return pause;
-    share_even_out(d, in->is_under_way ? &UNDER_WAY : &AT_REST, &UNDER_WAY);
+    if (!share_even_out(d, in->is_under_way ? &UNDER_WAY : &AT_REST, &UNDER_WAY) && !d->obstacle)
+        d->obstacle = find_cluttered_disk(d);
     /* Leaders wait for the copies that would upset them again. */
     for (int i = 0; i < d->topics.n; i++)
         if (d->topics.v[i]->is_copied)

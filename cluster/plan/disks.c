@@ -3,12 +3,13 @@
 #include "cluster/plan/draft.h"
 #include <stdlib.h>
 
-enum { DIRS_MAX = 256 }; /* of one broker; more are ignored */
+enum { DIRS_MAX = 256 };        /* of one broker; more are ignored */
+enum { NOISE_FRACTION = 1000 }; /* of a disk: two reports of it may differ by that much */
 #define DISK_BYTES_MAX (INT64_MAX / 128)
 
 struct disk *disk_of_replica(const struct candidate *c, const struct view_replica *r)
 {
-    for (int i = 0; i < c->n_dirs; i++)
+    for (int i = 0; r && i < c->n_dirs; i++)
         if (c->n_dirs == 1 || slice_eq(c->broker->dirs[i].path, r->dir))
             return c->disk_of_dir[i];
     return NULL;
@@ -35,7 +36,7 @@ static void add_disk_for_each_dir(struct draft *d, struct candidate *c)
 /* Nothing names a file system. Two directories of a host are on one if they report the same, and that covers the logs of both. */
 static bool is_same_disk(const struct disk *x, const struct disk *y)
 {
-    return x->total == y->total && llabs(x->used - y->used) <= x->total / 1000 &&
+    return x->total == y->total && llabs(x->used - y->used) <= x->total / NOISE_FRACTION &&
            x->logs + y->logs <= x->used + x->used / 16;
 }
 
@@ -97,9 +98,14 @@ void disks_find(struct draft *d)
             count_move_in_progress(d, &d->parts[i]);
 }
 
+static bool is_writable(const struct candidate *c)
+{
+    return c->broker->full_dirs.n == 0 && c->broker->hanging_dirs.n == 0;
+}
+
 int64_t disks_room(const struct candidate *c, enum fill_limit limit)
 {
-    int64_t least = c->broker->full_dirs.n > 0 || c->broker->hanging_dirs.n > 0 ? -1 : INT64_MAX;
+    int64_t least = is_writable(c) ? INT64_MAX : -1;
 
     for (int i = 0; i < c->open_disks.n; i++) {
         const struct disk *disk = c->open_disks.v[i];
@@ -109,6 +115,30 @@ int64_t disks_room(const struct candidate *c, enum fill_limit limit)
             least = room;
     }
     return least;
+}
+
+bool disks_fit_in_place(const struct candidate *c, const struct disk *source, int64_t bytes)
+{
+    for (int i = 0; i < c->open_disks.n; i++)
+        if (c->open_disks.v[i] != source)
+            return false;
+    return source && is_writable(c) && source->incoming + bytes <= (source->total - source->used) / 2;
+}
+
+static double fullness_with(const struct disk *disk, int64_t more)
+{
+    return (double)(disk->used + more) / (double)disk->total;
+}
+
+bool disks_stay_below(const struct candidate *c, const struct disk *source, int64_t bytes)
+{
+    if (!source || bytes > disks_room(c, FILL_TO_EMPTY))
+        return false;
+    const double limit = fullness_with(source, source->total / NOISE_FRACTION - source->outgoing);
+    for (int i = 0; i < c->open_disks.n; i++)
+        if (fullness_with(c->open_disks.v[i], c->open_disks.v[i]->incoming + bytes) > limit)
+            return false;
+    return true;
 }
 
 bool disks_reserve(struct candidate *c, int64_t bytes)

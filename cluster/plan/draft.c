@@ -203,8 +203,9 @@ bool planned_adds_rack(const struct planned *p, int at, const struct candidate *
 void draft_move(struct draft *d, struct planned *p, int at, struct candidate *to, enum balance_reason reason)
 {
     const struct planned_replica from = p->v[at];
-    struct disk *source = from.seen ? disk_of_replica(from.on, from.seen) : NULL;
-    const bool surely_fits = disks_reserve(to, p->size);
+    struct disk *source = disk_of_replica(from.on, from.seen);
+    const bool fits_in_place = disks_fit_in_place(to, source, p->size);
+    const bool surely_fits = disks_reserve(to, p->size) || fits_in_place;
     const bool follows_others =
         p->is_changed || (reason == BALANCE_SHARE && (from.on->has_taken || to->has_given));
 

@@ -31,6 +31,7 @@ struct candidate {
     bool leaves, is_gone;
     bool keeps_replicas;       /* for now, even if it should be emptied */
     bool has_given, has_taken; /* a replica, in this draft */
+    bool lacks_room;           /* for a replica of its share */
     int64_t load[MEASURES];    /* the bytes are those of planned.weight */
     int leaders;
     int copies;       /* in progress, which it sends or receives */
@@ -114,9 +115,14 @@ bool planned_adds_rack(const struct planned *p, int at, const struct candidate *
 /* ---- disks.c ---- */
 
 void disks_find(struct draft *d);
-struct disk *disk_of_replica(const struct candidate *c, const struct view_replica *r); /* NULL: unknown */
+/* NULL: unknown, also if r is NULL. */
+struct disk *disk_of_replica(const struct candidate *c, const struct view_replica *r);
 /* For one more replica; may be negative. */
 int64_t disks_room(const struct candidate *c, enum fill_limit limit);
+/* True if c would put the replica on the disk that it comes from, and that has room while the copy lasts. `source` may be NULL. */
+bool disks_fit_in_place(const struct candidate *c, const struct disk *source, int64_t bytes);
+/* True if no disk of c would become fuller than `source` is, which may be NULL. */
+bool disks_stay_below(const struct candidate *c, const struct disk *source, int64_t bytes);
 /* false: it fits only if the broker uses its disks evenly. */
 bool disks_reserve(struct candidate *c, int64_t bytes);
 

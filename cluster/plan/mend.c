@@ -7,9 +7,10 @@
 #define TOPIC_IMPORTANCE 0.1 /* of an even topic, compared with even brokers */
 
 /* Chooses the least loaded broker that can take replica `at`. The larger the partition, the more a broker's bytes
- * count, and the less its number of replicas. NULL: there is none. */
+ * count, and the less its number of replicas. With `may_keep_disk`, the limit doesn't apply to a broker that shares the replica's
+ * disk. NULL: there is none. */
 static struct candidate *choose_broker(const struct draft *d, const struct planned *p, int at,
-                                       bool must_add_rack, enum fill_limit limit)
+                                       bool must_add_rack, enum fill_limit limit, bool may_keep_disk)
 {
     const double relative_size = (double)p->weight * (double)d->mean[REPLICAS] / (double)d->mean[BYTES];
     const double per_byte = relative_size / (double)d->mean[BYTES],
@@ -17,6 +18,7 @@ static struct candidate *choose_broker(const struct draft *d, const struct plann
     const double per_sibling =
         TOPIC_IMPORTANCE * (1 + relative_size) * d->n_usable / (p->topic->n_replicas + d->n_usable);
     const int *siblings = draft_topic_counts(d, p->topic);
+    const struct disk *source = may_keep_disk ? disk_of_replica(p->v[at].on, p->v[at].seen) : NULL;
     struct candidate *best = NULL;
     double least = 0;
 
@@ -25,7 +27,8 @@ static struct candidate *choose_broker(const struct draft *d, const struct plann
                             per_sibling * siblings[c->index];
 
         if (c->is_usable && (!best || load < least) && (!must_add_rack || planned_adds_rack(p, at, c)) &&
-            !planned_is_on(p, c) && disks_room(c, limit) >= p->size) {
+            !planned_is_on(p, c) &&
+            (disks_room(c, limit) >= p->size || disks_fit_in_place(c, source, p->size))) {
             best = c;
             least = load;
         }
@@ -47,7 +50,7 @@ static const char *explain_no_broker(const struct draft *d, const struct planned
                             PARTITION_ARGS(p), p->n, p->n == 1 ? "" : "s",
                             d->n_usable ? arena_printf(d->a, "only %d", d->n_usable) : "no", other,
                             d->n_usable > 1 ? "s" : "");
-    if (choose_broker(d, p, at, false, FILL_TO_EMPTY))
+    if (choose_broker(d, p, at, false, FILL_TO_EMPTY, true))
         return arena_printf(d->a,
                             PARTITION_FORMAT " would be in fewer racks without broker %d: add a broker or a "
                                              "disk in its rack, or accept that with `weir drain`",
@@ -64,9 +67,9 @@ static const char *explain_no_broker(const struct draft *d, const struct planned
 static struct candidate *choose_broker_in_need(const struct draft *d, const struct planned *p, int at,
                                                bool must_add_rack)
 {
-    struct candidate *roomy = choose_broker(d, p, at, must_add_rack, FILL_TO_MEND);
+    struct candidate *roomy = choose_broker(d, p, at, must_add_rack, FILL_TO_MEND, false);
 
-    return roomy ? roomy : choose_broker(d, p, at, must_add_rack, FILL_TO_EMPTY);
+    return roomy ? roomy : choose_broker(d, p, at, must_add_rack, FILL_TO_EMPTY, true);
 }
 
 void mend_replace_replica(struct draft *d, struct planned *p, int at)
@@ -135,7 +138,7 @@ static bool add_rack(struct draft *d, struct planned *p)
         if (!planned_adds_rack(p, i, p->v[i].on) && may_mend(p, i) &&
             (at < 0 || p->v[i].on->load[m] >= p->v[at].on->load[m]))
             at = i;
-    struct candidate *to = at < 0 ? NULL : choose_broker(d, p, at, true, FILL_TO_MEND);
+    struct candidate *to = at < 0 ? NULL : choose_broker(d, p, at, true, FILL_TO_MEND, true);
     if (to)
         draft_move(d, p, at, to, BALANCE_RACKS);
     return to != NULL;
@@ -180,7 +183,8 @@ static void relieve_disks_of(struct draft *d, struct planned *p, int percent, bo
         const int64_t excess = excess_bytes(disk_of_replica(p->v[at].on, p->v[at].seen), percent);
         if (excess <= 0 || (!may_overshoot && p->size > 2 * excess))
             continue;
-        struct candidate *to = choose_broker(d, p, at, planned_adds_rack(p, at, p->v[at].on), FILL_TO_MEND);
+        struct candidate *to =
+            choose_broker(d, p, at, planned_adds_rack(p, at, p->v[at].on), FILL_TO_MEND, false);
         if (to)
             draft_move(d, p, at, to, BALANCE_FULL_DISK);
     }

@@ -182,13 +182,17 @@ static bool meets_demand(const struct market *m, const struct pair *pair, const 
            (demand == SPREADS_TOPIC || has == 0 || has < p->topic->n_replicas / d->n_usable);
 }
 
-static enum fill_limit choose_fill_limit(const struct pair *pair, const struct planned *p)
+static bool check_room(const struct pair *pair, const struct offer *o)
 {
-    const struct candidate *from = pair->from, *to = pair->to;
+    const struct planned *p = o->part;
 
-    if (from->n_dirs == 1 && to->n_dirs == 1 && from->disk_of_dir[0] == to->disk_of_dir[0])
-        return FILL_TO_EMPTY; /* on the same disk, the copy takes space only while it lasts */
-    return p->weight ? FILL_TO_SHARE : FILL_TO_MEND;
+    if (p->size <= disks_room(pair->to, p->weight ? FILL_TO_SHARE : FILL_TO_MEND))
+        return true;
+    const struct disk *source = disk_of_replica(pair->from, p->v[o->at].seen);
+    if (disks_fit_in_place(pair->to, source, p->size) || disks_stay_below(pair->to, source, p->size))
+        return true;
+    pair->to->lacks_room = true;
+    return false;
 }
 
 static bool is_possible(const struct pair *pair, const struct offer *o)
@@ -197,7 +201,7 @@ static bool is_possible(const struct pair *pair, const struct offer *o)
 
     return p->v[o->at].on == pair->from && !planned_is_on(p, pair->to) &&
            (planned_adds_rack(p, o->at, pair->to) || !planned_adds_rack(p, o->at, pair->from)) &&
-           p->size <= disks_room(pair->to, choose_fill_limit(pair, p));
+           check_room(pair, o);
 }
 
 static const struct offer *find_offer(struct market *m, const struct pair *pair)

@@ -377,10 +377,24 @@ TEST(balance, a_move_within_a_disk_needs_less_room)
     struct world *w = world_new("--", 100 * GB);
 
     add(w, 'a', 4, GB, IDS(0));
-    w->dirs[0][0].usable = w->dirs[1][0].usable = 18 * GB;
+    w->dirs[0][0].usable = w->dirs[1][0].usable = 9 * GB;
     CHECK_EQ(next(w).steps_left, 0);
     w->brokers[0].host = w->brokers[1].host = SLICE("host");
-    CHECK_EQ(next(w).steps_left, 2);
+    CHECK_EQ(next(w).steps.n, 2);
+    CHECK(!plan_drain(&w->arena, &w->view, IDS(0)).why);
+    world_drop(w);
+}
+
+/* Other files keep a broker from its share only if its disk would become the fuller one. The operator then hears of them. */
+TEST(balance, other_files_are_no_silent_obstacle)
+{
+    struct world *w = world_new("--", 100 * GB);
+
+    add(w, 'a', 10, MB, IDS(0));
+    w->dirs[1][0].usable = 17 * GB;
+    CHECK(strstr(settle(w).obstacle, "broker 1 has no room") && w->copies == 0);
+    w->dirs[0][0].usable = 17 * GB;
+    CHECK(!settle(w).obstacle && w->copies == 5);
     world_drop(w);
 }
 

@@ -12,7 +12,7 @@ struct planning {
     struct view view;
     VECTOR(struct slice) pinned;
     VECTOR(int32_t) leaving, gone, unsettled;
-    int copying; /* own moves that make progress */
+    struct own_moves stalled; /* their targets are down */
     struct round_plan plan;
 };
 
@@ -223,13 +223,14 @@ static void review_move(struct planning *x, const struct own_move *m)
     shown->copied = copy && copy->size > 0 ? copy->size : 0;
     s->steps_left++;
     s->bytes_left = count_add(s->bytes_left, shown->bytes - shown->copied);
-    x->copying += missed == NOBODY && p->leader != NOBODY && broker_is_unfenced(x->in->image, m->to);
     if (missed != NOBODY && !s->obstacle)
         s->obstacle = arena_printf(x->result, "the move of %.*s-%d can't end without broker %d: start it%s",
                                    SLICE_ARG(p->topic), p->id, missed,
                                    p->leader == NOBODY ? "" : ", or reassign the partition");
     if (must_cancel(x, m, p))
         add_step(x, m, (struct ids){0});
+    else if (!broker_is_unfenced(x->in->image, m->to))
+        *vector_add(x->work, &x->stalled) = *m;
 }
 
 /* ---- new steps ---- */
@@ -265,12 +266,15 @@ static void plan_steps(struct planning *x)
                                      .pinned = {x->pinned.v, x->pinned.n},
                                      .leader_rack = x->in->leader_rack,
                                      .copies_max =
-                                         x->in->moves_max > x->copying ? x->in->moves_max - x->copying : 0,
+                                         x->in->moves_max > s->moves.n ? x->in->moves_max - s->moves.n : 0,
                                      .is_under_way = x->plan.is_under_way};
     const struct balance_round next = balance_next(x->work, &in);
 
     for (int i = 0; i < next.steps.n && i < BALANCING_STEPS_MAX; i++)
         take_or_propose(x, &next.steps.v[i]);
+    for (int i = 0;
+         i < x->stalled.n && i < next.steps_left && in.copies_max == 0 && x->in->mode == BALANCER_ON; i++)
+        add_step(x, &x->stalled.v[i], (struct ids){0}); /* invariant 4 */
     s->steps_left += next.steps_left;
     s->bytes_left = count_add(s->bytes_left, next.bytes_left);
     s->pause = next.pause ? arena_str(x->result, SLICE(next.pause)) : NULL;

@@ -35,6 +35,7 @@ static void start(struct world *w, int replicas, int slow_node)
     own[slow_node] = "balancer.bytes.per.second=100000";
     three_nodes_init_each(&w->nodes, 1, own);
     w->topic = three_nodes_topic(&w->nodes, 1, replicas, SETTING_MIN_ISR, "2");
+    three_nodes_set(&w->nodes, "retention.ms", "-1");
     produce(w, 40 * BATCHES_AT_RATE);
     CHECK_EQ(set_for(w, "", "balancer.interval.ms", "500"), 0);
     CHECK_EQ(set_for(w, "", "balancer.mode", "on"), 0);

@@ -154,15 +154,14 @@ static void start_empty(struct cluster *c)
 
 static const int FACTORS[] = {1, 2};
 
-/* The last replica of t dies while the first one moves. The operator hears of that move, and the dead broker's other replicas are replaced. */
-TEST_EACH(balancer_round, a_move_that_cannot_end_holds_up_no_other, FACTORS)
+/* The last replica of t dies while the first one moves. The operator hears of that move. */
+TEST_EACH(balancer_round, a_move_that_cannot_end_is_an_obstacle, FACTORS)
 {
     struct cluster c;
 
     start_empty(&c);
     cluster_place(&c, "t", *row, (int32_t[]){1, 2});
     cluster_set(&c, CONFIG_TOPIC, "t", SETTING_MIN_ISR, "2");
-    cluster_place(&c, "u", 2, (int32_t[]){4, *row});
     cluster_set(&c, CONFIG_BROKER, "", SETTING_BALANCER_LEAVING, "1");
     const int32_t to = run_round(&c, 0).state.moves.v[0].to;
     CHECK(cluster_fence(&c, *row));
@@ -170,7 +169,24 @@ TEST_EACH(balancer_round, a_move_that_cannot_end_holds_up_no_other, FACTORS)
         CHECK_OK(cluster_propose(&c, arena_printf(&c.w.arena, "1%d", to)));
     const char *obstacle = run_round(&c, *row).state.obstacle;
     CHECK(obstacle && strstr(obstacle, "t-0 can't end"));
-    CHECK(ids_has(cluster_part(&c, "u", 0)->removing, *row));
+    cluster_stop(&c);
+}
+
+/* The new broker dies while all moves go to it. They don't keep the replicas of a dead broker that is to leave from being replaced. */
+TEST(balancer_round, a_stalled_move_gives_way_to_an_urgent_one)
+{
+    struct cluster c;
+
+    start_empty(&c);
+    cluster_place(&c, "t", 3, (int32_t[]){1, 2, 3});
+    cluster_place(&c, "u", 2, (int32_t[]){2, 1});
+    cluster_set(&c, CONFIG_BROKER, "", SETTING_BALANCER_LEAVING, "1");
+    CHECK(slice_eq(run_round(&c, 0).state.moves.v[0].topic, SLICE("t")) && cluster_fence(&c, 4));
+    CHECK_EQ(run_round(&c, 0).decision.steps.n, 0);
+    CHECK(cluster_fence(&c, 1));
+    for (int i = 0; i < 2; i++)
+        (void)run_round(&c, 0);
+    CHECK(ids_has(cluster_part(&c, "u", 0)->adding, 3));
     cluster_stop(&c);
 }
 

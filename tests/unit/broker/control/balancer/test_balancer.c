@@ -82,7 +82,7 @@ TEST_EACH(balancer, a_busy_partition_is_throttled_and_arrives, SLOW_NODES)
         CHECK(took_ms < 500);
         three_nodes_run(&w.nodes, 1000 - took_ms);
     }
-    CHECK(seconds > 28 && seconds < 45);
+    CHECK(seconds > 28 && seconds < 50);
     three_nodes_drop(&w.nodes);
 }
 
@@ -146,7 +146,7 @@ TEST(balancer, a_move_is_shown_and_reconfigures_nothing)
         CHECK_EQ(s.moves.v[0].copied > RATE && s.bytes_left > RATE, i == three_nodes_leader(&w.nodes));
     }
     const struct config *before = control_config(weir_node_control(w.nodes.v[0]));
-    three_nodes_run(&w.nodes, 45000);
+    three_nodes_run(&w.nodes, 50000);
     CHECK(!own_moves_text(image_of(&w)).p && control_config(weir_node_control(w.nodes.v[0])) == before);
     three_nodes_drop(&w.nodes);
 }

@@ -132,6 +132,18 @@ def test_a_shrink_is_refused_or_taken_back_without_harm(tmp_path):
     assert "No broker has to leave" in first.weir("cluster resize 3 --yes").stdout, "that needs no controller"
 
 
+def test_a_shrink_keeps_the_throttle_of_another_move(tmp_path):
+    cluster = make_cluster(tmp_path, COMBINED, BROKER, BROKER).start()
+    fill(cluster, 1)
+    clients.create_topic(cluster, "empty", assignment=[[3]])
+    plan = tmp_path / "plan.json"
+    plan.write_text(json.dumps({"version": 1, "partitions": [{"topic": "orders", "partition": 0, "replicas": [2]}]}))
+    cluster.weir("reassign-partitions --execute --throttle 1000", "--reassignment-json-file", plan)
+    cluster.weir("cluster resize 2 --yes")
+    assert "throttled.rate=1000" in cluster.weir("configs --describe --broker 2").stdout
+    cluster.stop()
+
+
 def test_a_drained_broker_stays_empty_until_it_is_unregistered(tmp_path):
     cluster = make_cluster(tmp_path, COMBINED, BROKER, BROKER).start()
     first, second, _ = cluster.nodes

@@ -63,7 +63,8 @@ static void cancel_drain(struct tool *t, struct view *v, const struct view_broke
     }
     if (v->balancer && !membership_set_leaving(t, (struct ids){&b->id, 1}, false))
         return;
-    if (moves.n && (!moves_cancel(t, &moves) || !moves_unthrottle(t, v, &moves)))
+    const bool has_others = view_count_operator_moves(v) > moves.n;
+    if (moves.n && (!moves_cancel(t, &moves) || (!has_others && !moves_unthrottle(t, v, &moves))))
         return;
     const char *why = b->fenced ? NULL : set_cordoned(t, b->id, false);
     if (why) {

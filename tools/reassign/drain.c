@@ -27,10 +27,11 @@ static bool watch_balancer(struct tool *t, const struct view *v, int left, struc
 {
     struct arena *a = session_arena(t);
 
-    return waiting_continue(t, w,
-                            arena_printf(a, "%d replica%s yet to leave; balancer: %s", left,
-                                         left == 1 ? " has" : "s have",
-                                         balancer_status_summary(a, v->balancer)));
+    return waiting_continue(
+        t, w,
+        arena_printf(a, "%d replica%s yet to leave%s; balancer: %s", left, left == 1 ? " has" : "s have",
+                     view_count_operator_moves(v) > 0 ? ", perhaps after your own reassignments" : "",
+                     balancer_status_summary(a, v->balancer)));
 }
 
 bool drain_until_empty(struct tool *t, struct ids brokers, bool costs_racks, struct waiting *w)

@@ -305,5 +305,5 @@ bool moves_wait_until_done(struct tool *t, const struct assignments *target, str
             return false;
     }
     waiting_end(t, w);
-    return moves_unthrottle(t, &v, target);
+    return view_count_operator_moves(&v) > 0 || moves_unthrottle(t, &v, target);
 }

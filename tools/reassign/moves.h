@@ -36,7 +36,7 @@ bool moves_throttle_and_start(struct tool *t, const struct view *v, const struct
                               bool keep_factor);
 bool moves_cancel(struct tool *t, const struct assignments *target);
 /* Waits until all replicas are on the brokers that `target` names, and shows the progress. Then it removes the throttles, also if
- * the moves were cancelled. */
+ * the moves were cancelled. They stay if another move of the operator's may need them. */
 bool moves_wait_until_done(struct tool *t, const struct assignments *target, struct waiting *w);
 
 /* True if the partition has the replicas of the target in the same order, and none is being moved. */

@@ -31,12 +31,13 @@ static void removal_free(struct heap *heap, struct removal *r)
 
 /* ---- scheduling ---- */
 
-static int64_t removal_time_ms(const struct log *log, int64_t now_ms)
+/* A whole log doesn't wait on a disk of which less than a fifth is free. The balancer relieves such a disk until it sees the space. */
+static int64_t removal_time_ms(const struct log *log, int64_t now_ms, bool is_whole)
 {
     int64_t keep_free = log->env->config.keep_free, bytes_free, all;
 
     if (log->dir->full || (keep_free > 0 && !path_space(log->env->io, log->dir->path, &bytes_free, &all) &&
-                           bytes_free < 2 * keep_free))
+                           (bytes_free < 2 * keep_free || (is_whole && bytes_free < all / 5))))
         return now_ms;
     return now_ms + log->config->file_delete_delay_ms;
 }
@@ -56,7 +57,7 @@ static void schedule_removal(struct log_env *env, struct log_dir *dir, struct re
 
 void log_remove_segment_later(struct log *log, const struct segment *s, int64_t now_ms)
 {
-    int64_t due_ms = removal_time_ms(log, now_ms);
+    int64_t due_ms = removal_time_ms(log, now_ms, false);
 
     for (int kind = 0; kind < SEGMENT_FILES; kind++) {
         char *path = segment_path(s, (enum segment_file)kind, s->suffix);
@@ -68,7 +69,7 @@ void log_remove_segment_later(struct log *log, const struct segment *s, int64_t 
 void log_remove_directory_later(struct log *log, char *path, int64_t now_ms)
 {
     schedule_removal(log->env, log->dir,
-                     removal_new(log->env->heap, path, true, removal_time_ms(log, now_ms)));
+                     removal_new(log->env->heap, path, true, removal_time_ms(log, now_ms, true)));
 }
 
 void log_removals_add_found(struct log_env *env, struct log_dir *dir, const char *name)

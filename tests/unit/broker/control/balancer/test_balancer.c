@@ -130,6 +130,23 @@ TEST(balancer, a_single_replica_takes_writes_while_it_moves)
     three_nodes_drop(&w.nodes);
 }
 
+/* The old replica's space is free at once on a nearly full disk. Otherwise the next rounds would move more and more off it. */
+TEST(balancer, a_relieved_disk_shows_its_space_at_once)
+{
+    enum { OTHER_BYTES = 40 << 20 };
+    struct world w;
+
+    start(&w, 2, 1);
+    (void)sim_file_put(w.nodes.sim, 2, "/data/other", arena_alloc(&w.nodes.requests[0].arena, OTHER_BYTES),
+                       OTHER_BYTES);
+    three_nodes_run(&w.nodes, 1000);
+    const int64_t used = sim_disk_used(w.nodes.sim, 2), bytes = three_nodes_replica_size(&w.nodes, 1, 0);
+    sim_disk_limit(w.nodes.sim, 2, used * 100 / 86);
+    three_nodes_run(&w.nodes, 5000);
+    CHECK(three_nodes_replica_size(&w.nodes, 1, 0) < 0 && sim_disk_used(w.nodes.sim, 2) < used - bytes / 2);
+    three_nodes_drop(&w.nodes);
+}
+
 /* Every node shows a move, and the active controller its progress. Its entry gives no node new settings. */
 TEST(balancer, a_move_is_shown_and_reconfigures_nothing)
 {

@@ -237,8 +237,10 @@ struct balance_round balance_next(struct arena *a, const struct balance_input *i
 
     round.obstacle = d.obstacle;
     round.steps_left = d.moves.n;
-    for (int i = 0; i < d.moves.n; i++)
+    for (int i = 0; i < d.moves.n; i++) {
         round.bytes_left += d.moves.v[i].part->size;
+        round.replacements += d.moves.v[i].is_ready && d.moves.v[i].reason <= BALANCE_GONE;
+    }
     for (enum balance_reason reason = 0; reason < BALANCE_LEADERS; reason++)
         add_copies(&d, &round, reason, in->copies_max);
     for (const struct planned *p = d.parts; p < d.parts + d.n_parts; p++) {

@@ -45,6 +45,7 @@ enum { BALANCE_STEPS_MAX = 512 }; /* changes of order fill a round up to this */
 struct balance_round {
     VECTOR(struct balance_step) steps; /* the most urgent first, and at most one for a partition */
     int steps_left;                    /* of the whole plan, with these */
+    int replacements; /* steps off leaving or gone brokers that could begin now, whatever copies_max is */
     int64_t bytes_left;
     const char *pause;    /* what it waits for, as a clause; NULL: nothing. Urgent steps may go on */
     const char *obstacle; /* what only the operator can solve, such as too few brokers; NULL: nothing */

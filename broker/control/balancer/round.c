@@ -13,6 +13,7 @@ struct planning {
     VECTOR(struct slice) pinned;
     VECTOR(int32_t) leaving, gone, unsettled;
     struct own_moves stalled; /* their targets are down */
+    struct own_moves patient; /* the others that aren't urgent, and empty no broker */
     struct round_plan plan;
 };
 
@@ -187,13 +188,16 @@ static bool is_target_unwritable(const struct planning *x, const struct own_move
                                 partition_dir_of(partition_of_move(x, m), m->to));
 }
 
+static bool is_urgent(const struct own_move *m)
+{
+    return m->reason != BALANCE_RACKS && m->reason != BALANCE_SHARE;
+}
+
 /* Invariant 2. */
 static bool must_cancel(const struct planning *x, const struct own_move *m, const struct view_partition *p)
 {
-    const bool is_urgent = m->reason != BALANCE_RACKS && m->reason != BALANCE_SHARE;
-
     for (int i = 0; i < p->n; i++)
-        if (is_given_up(x, p->v[i].broker) && p->v[i].broker != m->from && !is_urgent)
+        if (is_given_up(x, p->v[i].broker) && p->v[i].broker != m->from && !is_urgent(m))
             return true;
     return is_given_up(x, m->to) || ids_has(IDS(x->leaving), m->to) || is_target_unwritable(x, m, p);
 }
@@ -231,6 +235,8 @@ static void review_move(struct planning *x, const struct own_move *m)
         add_step(x, m, (struct ids){0});
     else if (!broker_is_unfenced(x->in->image, m->to))
         *vector_add(x->work, &x->stalled) = *m;
+    else if (!is_urgent(m) && !is_given_up(x, m->from) && !ids_has(IDS(x->leaving), m->from))
+        *vector_add(x->work, &x->patient) = *m;
 }
 
 /* ---- new steps ---- */
@@ -256,6 +262,13 @@ static void take_or_propose(struct planning *x, const struct balance_step *step)
         *vector_add(x->result, &x->plan.state.moves) = shown;
 }
 
+/* Invariant 4. The newest moves have copied the least. */
+static void free_places(struct planning *x, struct own_moves moves, int wanted)
+{
+    for (int i = moves.n - 1; i >= 0 && wanted-- > 0 && x->in->mode == BALANCER_ON; i--)
+        add_step(x, &moves.v[i], (struct ids){0});
+}
+
 static void plan_steps(struct planning *x)
 {
     struct balancer_state *s = &x->plan.state;
@@ -272,9 +285,8 @@ static void plan_steps(struct planning *x)
 
     for (int i = 0; i < next.steps.n && i < BALANCING_STEPS_MAX; i++)
         take_or_propose(x, &next.steps.v[i]);
-    for (int i = 0;
-         i < x->stalled.n && i < next.steps_left && in.copies_max == 0 && x->in->mode == BALANCER_ON; i++)
-        add_step(x, &x->stalled.v[i], (struct ids){0}); /* invariant 4 */
+    free_places(x, x->stalled, next.steps_left - in.copies_max);
+    free_places(x, x->patient, next.replacements - in.copies_max - x->stalled.n);
     s->steps_left += next.steps_left;
     s->bytes_left = count_add(s->bytes_left, next.bytes_left);
     s->pause = next.pause ? arena_str(x->result, SLICE(next.pause)) : NULL;

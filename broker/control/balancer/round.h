@@ -7,7 +7,8 @@
  *         2. Only own moves are cancelled: if their target is gone, is leaving or can't write. A move that isn't urgent also gives way
  *            when another replica of its partition has to be replaced.
  *         3. No step begins while a broker runs that wouldn't throttle it.
- *         4. A move whose target is down is cancelled too if a step needs its place. Only urgent steps are planned then.
+ *         4. If moves_max holds up a step, a move whose target is down is cancelled for it. If the step empties a broker, so is a move
+ *            that isn't urgent.
  *         5. Tiered topics are pinned while a broker can't use the bucket. As their leader, it couldn't serve their older records. */
 #pragma once
 #include "broker/control/balancer/state.h"

@@ -190,6 +190,20 @@ TEST(balancer_round, a_stalled_move_gives_way_to_an_urgent_one)
     cluster_stop(&c);
 }
 
+/* A move that only evens out doesn't keep a broker from being emptied. */
+TEST(balancer_round, the_most_urgent_step_goes_first)
+{
+    struct cluster c;
+
+    start(&c, 0);
+    CHECK_EQ(run_round(&c, 0).state.moves.v[0].reason, BALANCE_SHARE);
+    cluster_set(&c, CONFIG_BROKER, "", SETTING_BALANCER_LEAVING, "3");
+    (void)run_round(&c, 0);
+    CHECK_EQ(run_round(&c, 0).state.moves.v[0].reason, BALANCE_LEAVING);
+    CHECK_EQ(run_round(&c, 0).decision.steps.n, 0);
+    cluster_stop(&c);
+}
+
 /* New leaders don't lower the threshold for copies. */
 TEST(balancer_round, a_reorder_leaves_the_cluster_at_rest)
 {

@@ -12,13 +12,13 @@ struct census {
 
 static int64_t size_of(const struct world *w, const struct placed *p)
 {
-    return p->state.leader > 0 ? world_replica_bytes(w, p, p->state.leader) : 0;
+    return p->state.leader > 0 ? balancing_replica_bytes(w, p, p->state.leader) : 0;
 }
 
 static struct census take_census(const struct world *w, struct arena *a)
 {
     struct census c = {
-        .w = w, .all = world_partitions(w, a), .takers = world_staying(w) & ~NODE_BIT(w->crowded)};
+        .w = w, .all = balancing_partitions(w, a), .takers = balancing_staying(w) & ~NODE_BIT(w->crowded)};
 
     for (const struct placed *p = c.all.v; p < c.all.v + c.all.n; p++) {
         const int64_t size = size_of(w, p);
@@ -36,8 +36,8 @@ static struct census take_census(const struct world *w, struct arena *a)
 static const char *find_reason_to_move(const struct census *c, const struct placed *p, int from, int to)
 {
     const struct world *w = c->w;
-    const int gain =
-        world_count_racks(w, p->replicas ^ NODE_BIT(from) ^ NODE_BIT(to)) - world_count_racks(w, p->replicas);
+    const int gain = balancing_count_racks(w, p->replicas ^ NODE_BIT(from) ^ NODE_BIT(to)) -
+                     balancing_count_racks(w, p->replicas);
     const int64_t gap = c->bytes[from] - c->bytes[to], brokers = count_nodes(c->takers);
     const int surplus = c->replicas[from] - c->replicas[to];
 
@@ -66,7 +66,7 @@ static const char *find_better_leader(const struct census *c, const struct place
 {
     const struct world *w = c->w;
     const int leader = p->state.replicas.v[0];
-    const uint32_t fit = p->replicas & world_rack(w, w->leader_rack) ?: p->replicas;
+    const uint32_t fit = p->replicas & balancing_rack(w, w->leader_rack) ?: p->replicas;
 
     if (!(fit & NODE_BIT(leader)))
         return "has its leader outside the preferred rack";
@@ -85,7 +85,7 @@ static const char *find_flaw(const struct census *c, const struct placed *p, str
         return "is moving";
     if (p->state.replicas.n != REPLICAS)
         return "has another number of replicas";
-    if (p->replicas & ~world_staying(w))
+    if (p->replicas & ~balancing_staying(w))
         return "is on a broker that is to leave, or is lost";
     if (!(p->replicas & NODE_BIT(w->crowded)) &&
         (p->isr != p->replicas || p->state.leader != p->state.replicas.v[0]))
@@ -111,10 +111,10 @@ const char *find_imbalance(const struct world *w, struct arena *a)
     for (int i = 1; i <= w->n; i++) {
         if (w->leaving & w->view->absent & NODE_BIT(i) && image_broker(w->image, i))
             return arena_printf(a, "broker %d has left, and is still registered", i);
-        if (world_present(w) & NODE_BIT(i) && !broker_is_unfenced(w->image, i))
+        if (balancing_present(w) & NODE_BIT(i) && !broker_is_unfenced(w->image, i))
             return arena_printf(a, "broker %d is fenced", i);
     }
-    return world_setting(w, "balancer.moves").len > 0 ? "balancer.moves isn't empty" : NULL;
+    return balancing_setting(w, "balancer.moves").len > 0 ? "balancer.moves isn't empty" : NULL;
 }
 
 void print_placement(const struct world *w, struct arena *a)

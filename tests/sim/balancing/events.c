@@ -21,18 +21,18 @@ bool events_add_broker(struct world *w)
 /* The brokers without which enough brokers, and all racks, would stay. */
 static uint32_t find_dispensable(const struct world *w)
 {
-    const uint32_t staying = world_staying(w);
+    const uint32_t staying = balancing_staying(w);
     uint32_t nodes = 0;
 
     for (int i = 1; i <= w->n && count_nodes(staying) > REPLICAS; i++)
-        if (staying & ~NODE_BIT(i) & world_rack(w, w->rack[i]))
+        if (staying & ~NODE_BIT(i) & balancing_rack(w, w->rack[i]))
             nodes |= NODE_BIT(i);
     return nodes & staying;
 }
 
 bool events_mark_leaving(struct world *w)
 {
-    const int node = w->lost && draw(w, 0, 1) ? w->lost : world_draw_node(w, find_dispensable(w));
+    const int node = w->lost && draw(w, 0, 1) ? w->lost : balancing_draw_node(w, find_dispensable(w));
 
     w->leaving |= node ? NODE_BIT(node) : 0;
     return node;
@@ -47,21 +47,21 @@ static void remove_machine(struct world *w, int node)
 
 void events_retire_empty_brokers(struct world *w)
 {
-    const int node = world_draw_node(w, w->leaving & world_present(w) & ~VOTERS & ~world_holders(w) &
-                                            ~bad_disks_nodes(w->injector));
+    const int node = balancing_draw_node(w, w->leaving & balancing_present(w) & ~VOTERS &
+                                                ~balancing_holders(w) & ~bad_disks_nodes(w->injector));
 
     if (!node || !judge_is_leaving(w->judge, node))
         return;
     sim_note(w->s, "OPERATOR stops broker %d, which is empty", node);
-    world_stop(w, node);
-    if (!(world_holders(w) & NODE_BIT(node)))
+    balancing_stop(w, node);
+    if (!(balancing_holders(w) & NODE_BIT(node)))
         remove_machine(w, node);
 }
 
 /* The brokers that are in an ISR of at most that size. */
 static uint32_t find_isr_members(struct world *w, int size)
 {
-    const struct placement all = world_partitions(w, &w->arena);
+    const struct placement all = balancing_partitions(w, &w->arena);
     uint32_t nodes = 0;
 
     for (int i = 0; i < all.n; i++)
@@ -73,10 +73,10 @@ static uint32_t find_isr_members(struct world *w, int size)
 /* That is a bad disk too, so it waits for its turn. The turn ends when the broker is in no ISR. */
 bool events_lose_broker(struct world *w)
 {
-    const uint32_t fit = (find_dispensable(w) | w->leaving) & world_present(w) & ~VOTERS;
+    const uint32_t fit = (find_dispensable(w) | w->leaving) & balancing_present(w) & ~VOTERS;
 
     if (w->lost || bad_disks_nodes(w->injector) || (w->weak && !w->nodes[w->weak]->ready) ||
-        !(w->lost = world_draw_node(w, fit & ~find_isr_members(w, 2))))
+        !(w->lost = balancing_draw_node(w, fit & ~find_isr_members(w, 2))))
         return false;
     sim_note(w->s, "FAULT: broker %d is lost for good", w->lost);
     tally_add(TALLY_balancing_brokers_lost, 1);
@@ -84,8 +84,8 @@ bool events_lose_broker(struct world *w)
     remove_machine(w, w->lost);
     for (int i = 0; find_isr_members(w, w->n) & NODE_BIT(w->lost); i++) {
         SIM_CHECK(i < 400, "the partitions don't get over the loss of broker %d", w->lost);
-        world_start_nodes(w);
-        world_run(w, 250);
+        balancing_start_nodes(w);
+        balancing_run(w, 250);
     }
     return true;
 }
@@ -93,13 +93,14 @@ bool events_lose_broker(struct world *w)
 /* It stays down for longer than a broker may. Without racks, all brokers but two voters go. */
 static void lose_zone(struct world *w)
 {
-    w->held = w->racks ? world_rack(w, draw(w, 1, w->racks)) : ~VOTERS | NODE_BIT(draw(w, 1, VIEW_VOTERS));
+    w->held =
+        w->racks ? balancing_rack(w, draw(w, 1, w->racks)) : ~VOTERS | NODE_BIT(draw(w, 1, VIEW_VOTERS));
     sim_note(w->s, "FAULT: a zone is lost");
     tally_add(TALLY_balancing_zones_lost, 1);
     for (int i = 1; i <= w->n; i++)
         if (w->held & NODE_BIT(i))
-            world_kill(w, i);
-    world_run(w, (int)(w->replace_after_ns / NS_PER_MS) + 4000);
+            balancing_kill(w, i);
+    balancing_run(w, (int)(w->replace_after_ns / NS_PER_MS) + 4000);
     w->held = 0;
 }
 
@@ -111,7 +112,7 @@ static void change_cluster(struct world *w)
         events_retire_empty_brokers(w);
     if ((draw(w, 0, 3) == 0 && events_add_broker(w)) || (draw(w, 0, 2) && events_mark_leaving(w)))
         return;
-    if (w->leaving & world_present(w))
+    if (w->leaving & balancing_present(w))
         w->leaving &= w->view->absent;
     else
         (void)events_add_broker(w);
@@ -123,8 +124,8 @@ static void roll(struct world *w)
 {
     tally_add(TALLY_balancing_rolls, 1);
     for (int i = 1; i <= w->joined; i++) {
-        world_stop(w, i);
-        world_start_nodes(w);
+        balancing_stop(w, i);
+        balancing_start_nodes(w);
         (void)sim_run(w->s, weir_node_up, w->nodes[i], 2 * NS_PER_S);
     }
 }
@@ -132,19 +133,19 @@ static void roll(struct world *w)
 /* The active controller and the brokers of a move are hit more often. */
 static int draw_victim(struct world *w)
 {
-    const struct placement all = world_partitions(w, &w->arena);
+    const struct placement all = balancing_partitions(w, &w->arena);
     uint32_t nodes = NODE_BIT(judge_controller(w->judge));
 
     for (int i = 0; i < all.n; i++)
         nodes |= node_set_of(all.v[i].state.adding) | node_set_of(all.v[i].state.removing);
-    return world_draw_node(w, world_present(w) & (draw(w, 0, 2) ? nodes : UINT32_MAX));
+    return balancing_draw_node(w, balancing_present(w) & (draw(w, 0, 2) ? nodes : UINT32_MAX));
 }
 
 static void cause_fault(struct world *w)
 {
     const int i = draw_victim(w), kind = draw(w, 0, 17);
 
-    if (world_is_down(w, i) || w->nodes[i]->stopped)
+    if (balancing_is_down(w, i) || w->nodes[i]->stopped)
         return;
     sim_note(w->s, "FAULT %d on node %d", kind, i);
     switch (kind) {
@@ -185,12 +186,12 @@ static void cause_fault(struct world *w)
         (void)events_lose_broker(w);
         break;
     case 12:
-        world_stop(w, i);
+        balancing_stop(w, i);
         break;
     default:
         tally_add(TALLY_balancing_controllers_killed_in_a_move,
                   i == judge_controller(w->judge) && judge_count_moves(w->judge));
-        world_kill(w, i);
+        balancing_kill(w, i);
     }
 }
 
@@ -200,7 +201,7 @@ static void end_short_faults(struct world *w)
     for (int i = 1; i <= w->n; i++)
         fault_over(w->s, i);
     lasting_fault_renew(w->s, &w->lasting);
-    world_start_nodes(w);
+    balancing_start_nodes(w);
 }
 
 /* A broker whose clock is an hour behind refuses records. */
@@ -219,17 +220,17 @@ void events_run(struct world *w)
     for (int round = 0; round < ROUNDS; round++) {
         change_cluster(w);
         for (int i = 0; i < 75 && judge_count_moves(w->judge) == 0; i++)
-            world_run(w, 40);
+            balancing_run(w, 40);
         copies_note_tombstones(w->copies);
         for (int faults = draw(w, 1, 2); faults > 0; faults--) {
-            world_run(w, draw(w, 0, 300));
+            balancing_run(w, draw(w, 0, 300));
             if (w->damages && draw(w, 0, 3) == 0)
                 bad_disks_damage(w->injector);
             else if (w->damages && draw(w, 0, 5) == 0)
                 bad_disks_damage_during_a_change(w->injector, NS_PER_S);
             cause_fault(w);
         }
-        world_run(w, draw(w, 0, 2500));
+        balancing_run(w, draw(w, 0, 2500));
         if (draw(w, 0, 4))
             end_short_faults(w);
     }

@@ -75,7 +75,7 @@ static bool is_serving(const struct judge *j, int node)
 
 bool judge_is_leaving(const struct judge *j, int node)
 {
-    const struct slice ids = world_setting(j->w, "balancer.leaving.brokers");
+    const struct slice ids = balancing_setting(j->w, "balancer.leaving.brokers");
 
     return ids.len > 0 && memchr(ids.p, '0' + node, ids.len);
 }
@@ -88,7 +88,7 @@ static bool may_be_gone(const struct judge *j, int node, int64_t ns)
 static void check_pauses(const struct judge *j, const struct step *s)
 {
     const struct world *w = j->w;
-    const uint32_t holders = world_holders(w);
+    const uint32_t holders = balancing_holders(w);
     uint32_t members = 0, down = 0;
 
     for (int i = 1; i <= w->n; i++) {
@@ -101,7 +101,8 @@ static void check_pauses(const struct judge *j, const struct step *s)
         DEMAND(s, may_be_gone(j, i, s->ns), "broker %d is down, but not gone", i);
     }
     DEMAND(s, 2 * count_nodes(down) < count_nodes(members), "half of the brokers are down");
-    DEMAND(s, world_count_racks(w, members & ~down) == world_count_racks(w, members), "a rack is down");
+    DEMAND(s, balancing_count_racks(w, members & ~down) == balancing_count_racks(w, members),
+           "a rack is down");
 }
 
 /* ---- the begin of a step ---- */
@@ -114,10 +115,11 @@ static void check_step(struct judge *j, const struct step *s)
     const bool must_go = judge_is_leaving(j, giver) || may_be_gone(j, giver, s->ns);
 
     DEMAND(s, !j->ban, "%s", j->ban);
-    DEMAND(s, slice_eq(world_setting(w, "balancer.mode"), SLICE("on")), "the mode isn't on");
+    DEMAND(s, slice_eq(balancing_setting(w, "balancer.mode"), SLICE("on")), "the mode isn't on");
     DEMAND(s, s->target.n == s->old.state.replicas.n && count_nodes(target & ~s->old.replicas) <= 1,
            "it does more than replace a replica");
-    DEMAND(s, world_count_racks(w, target) >= world_count_racks(w, s->old.replicas), "it loses a rack");
+    DEMAND(s, balancing_count_racks(w, target) >= balancing_count_racks(w, s->old.replicas),
+           "it loses a rack");
     DEMAND(s, must_go || !is_pinned(&s->old), "the topic is pinned");
     DEMAND(s, must_go || is_serving(j, giver), "broker %d isn't gone yet", giver);
     if (!(judge_is_leaving(j, giver) && !is_serving(j, giver)) && !(w->filled & NODE_BIT(s->from)))
@@ -132,7 +134,7 @@ static void check_step(struct judge *j, const struct step *s)
     tally_add(TALLY_balancing_moves_off_gone_brokers, must_go && !judge_is_leaving(j, s->from));
     tally_add(TALLY_balancing_moves_off_full_disks, s->from == w->crowded);
     tally_add(TALLY_balancing_moves_to_more_racks,
-              world_count_racks(w, target) > world_count_racks(w, s->old.replicas));
+              balancing_count_racks(w, target) > balancing_count_racks(w, s->old.replicas));
     tally_add(TALLY_balancing_moves_of_pinned_topics, is_pinned(&s->old));
     tally_add(TALLY_balancing_moves_beside_a_bad_disk,
               (bad_disks_nodes(w->injector) & node_set_of(s->now.replicas)) != 0);
@@ -164,7 +166,7 @@ static struct move *add_move(struct judge *j, const struct step *s)
     if (!h || !strstr(h->topic, COLD_PREFIX) || leader <= 0 || !s->to ||
         bad_disks_was_bad(w->injector, leader, s->ns))
         return m;
-    m->cold_bytes = world_replica_bytes(w, &s->old, leader) - world_replica_bytes(w, &s->old, s->to);
+    m->cold_bytes = balancing_replica_bytes(w, &s->old, leader) - balancing_replica_bytes(w, &s->old, s->to);
     for (enum end e = 0; e < ENDS; e++)
         m->life[e] = w->nodes[m->node[e]]->lives;
     return m;
@@ -272,7 +274,8 @@ static bool has_balancers_mark(const struct batch_content *b)
 static struct step read_step(struct judge *j, const struct record_partition_change *c, int64_t ns)
 {
     struct arena *a = &j->scratch;
-    struct step s = {.old = world_partition(image_topic_by_id(j->w->image, c->topic), c->index), .ns = ns};
+    struct step s = {.old = balancing_partition(image_topic_by_id(j->w->image, c->topic), c->index),
+                     .ns = ns};
 
     s.now = s.old.state;
     partition_merge(&s.now, c);
@@ -376,7 +379,7 @@ static void end_moves_of(struct judge *j, struct uuid topic)
 static void check_unregistration(const struct judge *j, int node)
 {
     SIM_CHECK(judge_is_leaving(j, node) && !broker_is_unfenced(j->w->image, node) &&
-                  !(world_holders(j->w) & NODE_BIT(node)),
+                  !(balancing_holders(j->w) & NODE_BIT(node)),
               "broker %d is unregistered, but it stays, runs or has replicas", node);
     tally_add(TALLY_balancing_brokers_unregistered, 1);
 }

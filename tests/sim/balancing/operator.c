@@ -17,7 +17,7 @@ static void *ask_any_broker(struct world *w, struct caller *c, int version, cons
 
     for (int i = 1; i <= w->n; i++)
         ready |= w->nodes[i]->ready && broker_is_unfenced(w->image, i) ? NODE_BIT(i) : 0;
-    return caller_request(c, world_draw_node(w, ready) ?: 1, version, in);
+    return caller_request(c, balancing_draw_node(w, ready) ?: 1, version, in);
 }
 
 /* ---- topics ---- */
@@ -139,7 +139,7 @@ static void set(struct world *w, struct caller *c, struct slice topic, const cha
 
 static void keep_setting(struct operators *o, const char *name, const char *value)
 {
-    if (slice_eq(world_setting(o->w, name), SLICE(value)))
+    if (slice_eq(balancing_setting(o->w, name), SLICE(value)))
         return;
     o->has_set = false;
     set(o->w, &o->setter, SLICE(""), name, value);
@@ -172,11 +172,11 @@ static void reassign(struct world *w, struct caller *c, const struct placed *p, 
 {
     struct AlterPartitionReassignmentsRequest *in = caller_in(c, API_AlterPartitionReassignments);
     struct arena *a = &c->ask.arena;
-    uint32_t unused = world_staying(w);
+    uint32_t unused = balancing_staying(w);
     int32_t replicas[REPLICAS];
 
     for (int i = 0; i < REPLICAS; i++) {
-        replicas[i] = world_draw_node(w, unused);
+        replicas[i] = balancing_draw_node(w, unused);
         unused &= ~NODE_BIT(replicas[i]);
     }
     PROTO_ARRAY_NEW(a, AlterPartitionReassignmentsRequest_ReassignableTopic, in->topics, 1);
@@ -230,7 +230,7 @@ static void move_partitions(struct caller *c)
     const bool meddles = draw(w, 0, 2);
 
     for (;; caller_sleep(c, draw(w, 1, 4000) * NS_PER_MS)) {
-        const struct placement all = world_partitions(w, &w->arena);
+        const struct placement all = balancing_partitions(w, &w->arena);
         const struct placed *stuck = find_stuck_move(w, all);
 
         o->is_moving = true;

@@ -102,8 +102,8 @@ static void await_rest(struct run *r, int seconds)
         const int64_t began = sim_now(w->s);
 
         events_retire_empty_brokers(w);
-        world_start_nodes(w);
-        world_run(w, LOOK_MS);
+        balancing_start_nodes(w);
+        balancing_run(w, LOOK_MS);
         arena_reset(&r->scratch);
         const char *flaw = find_unrest(r)
                                ?: judge_last_change_ns(w->judge) > began ? "replicas keep changing"
@@ -131,7 +131,7 @@ static void recover(struct run *r)
     if (r->transactions)
         txn_clients_set_idle(r->transactions, true);
     tally_add(TALLY_balancing_repaired_faults,
-              bad_disks_await_repair(w->injector, CHANGE_S * NS_PER_S, world_start_nodes, w));
+              bad_disks_await_repair(w->injector, CHANGE_S * NS_PER_S, balancing_start_nodes, w));
     await_rest(r, RECOVERY_S);
 }
 
@@ -142,7 +142,7 @@ static void crowd_a_disk(struct run *r)
 {
     struct world *w = &r->w;
 
-    w->crowded = world_draw_node(w, world_staying(w));
+    w->crowded = balancing_draw_node(w, balancing_staying(w));
     w->filled |= NODE_BIT(w->crowded);
     sim_note(w->s, "FAULT: the disk of node %d fills", w->crowded);
     (void)sim_file_put(w->s, w->crowded, FILLER, arena_alloc(&r->scratch, FILLER_BYTES), FILLER_BYTES);
@@ -177,27 +177,27 @@ static void follow_repairs(void *run, int node, struct slice line)
 static void grow_during_a_repair(struct run *r)
 {
     struct world *w = &r->w;
-    const int node = world_draw_node(w, world_staying(w));
+    const int node = balancing_draw_node(w, balancing_staying(w));
     const struct stored_files files = stored_files_list(w->s, &r->scratch, node, DISKS_ROOT, "/" COLD_PREFIX);
 
     sim_note(w->s, "FAULT: bits flip in the cold topics on node %d", node);
     w->repairs_slowly = true;
-    world_run(w, LOOK_MS);
+    balancing_run(w, LOOK_MS);
     sim_log_hook_set(w->s, follow_repairs, r);
     for (int i = 0; i < files.n; i++)
         if (path_ends_with(files.v[i].path, ".log"))
             (void)sim_file_flip(w->s, node, files.v[i].path, 2 * BATCH_HEAD, 1);
     for (int i = 0; i < 20 && r->repairs == 0; i++)
-        world_run(w, LOOK_MS);
+        balancing_run(w, LOOK_MS);
     if (r->repairs > 0 && events_add_broker(w)) {
         judge_forbid_steps(w->judge, "replicas are being repaired");
-        world_run(w, QUIET_MS);
+        balancing_run(w, QUIET_MS);
         tally_add(TALLY_balancing_pauses_for_a_repair, r->repairs > 0);
     }
     sim_log_hook_set(w->s, NULL, NULL);
     judge_forbid_steps(w->judge, NULL);
     w->repairs_slowly = false;
-    (void)bad_disks_await_repair(w->injector, 0, world_start_nodes, w);
+    (void)bad_disks_await_repair(w->injector, 0, balancing_start_nodes, w);
 }
 
 static void change_once(struct run *r)
@@ -222,15 +222,16 @@ static void restart_brokers(struct run *r)
 
     judge_forbid_steps(w->judge, "the cluster was at rest, and brokers have only been restarted");
     for (int left = draw(w, 1, 3); left > 0; left--) {
-        const int node = draw(w, 0, 2) ? world_draw_node(w, world_present(w)) : judge_controller(w->judge);
+        const int node =
+            draw(w, 0, 2) ? balancing_draw_node(w, balancing_present(w)) : judge_controller(w->judge);
 
         sim_note(w->s, "OPERATOR restarts node %d", node);
         tally_add(TALLY_balancing_restarts_at_rest, 1);
-        (draw(w, 0, 1) ? world_stop : world_kill)(w, node);
-        world_run(w, draw(w, 0, 1200));
+        (draw(w, 0, 1) ? balancing_stop : balancing_kill)(w, node);
+        balancing_run(w, draw(w, 0, 1200));
         if (sim_up(w->s, judge_controller(w->judge)))
             fault_wall_jump(w->s, judge_controller(w->judge));
-        world_run(w, draw(w, 0, 1200));
+        balancing_run(w, draw(w, 0, 1200));
         events_heal(w);
         SIM_CHECK(sim_run(w->s, weir_node_ready, w->nodes[node], CHANGE_S * NS_PER_S),
                   "node %d doesn't start", node);
@@ -243,10 +244,10 @@ static void check_records(struct run *r)
     struct world *w = &r->w;
     char why[COPIES_WHY];
 
-    (void)bad_disks_await_repair(w->injector, 0, world_start_nodes, w);
+    (void)bad_disks_await_repair(w->injector, 0, balancing_start_nodes, w);
     for (int second = 0; !copies_agree(w->copies, why); second++) {
         SIM_CHECK(second < CHANGE_S, "replicas don't become equal: %s", why);
-        world_run(w, 1000);
+        balancing_run(w, 1000);
     }
     if (!r->transactions)
         return;
@@ -283,12 +284,12 @@ void scenario_balancing(struct sim *s)
     arena_init(&r.scratch, w->arena.heap, SIZE_MAX);
     sim_disk_errors(s, 0);
     draw_world(w);
-    world_make_nodes(w);
+    balancing_make_nodes(w);
     w->injector = bad_disks_new(s, w->nodes, w->n, w->weak);
     w->view = bad_disks_view(w->injector);
     w->view->absent = NODE_BIT(w->n + 1) - NODE_BIT(w->joined + 1);
     w->judge = judge_begin(w);
-    world_start_nodes(w);
+    balancing_start_nodes(w);
     start_clients(w);
     r.operators = operators_start(w);
     SIM_CHECK(sim_run(s, operators_have_filled_topics, r.operators, RECOVERY_S * NS_PER_S),

@@ -5,7 +5,7 @@
 
 /* ---- nodes ---- */
 
-void world_make_nodes(struct world *w)
+void balancing_make_nodes(struct world *w)
 {
     struct arena *a = &w->arena;
     const char *const sets[] = {
@@ -40,17 +40,17 @@ void world_make_nodes(struct world *w)
     }
 }
 
-uint32_t world_present(const struct world *w)
+uint32_t balancing_present(const struct world *w)
 {
     return (NODE_BIT(w->n + 1) - NODE_BIT(1)) & ~w->view->absent;
 }
 
-uint32_t world_staying(const struct world *w)
+uint32_t balancing_staying(const struct world *w)
 {
-    return world_present(w) & ~w->leaving;
+    return balancing_present(w) & ~w->leaving;
 }
 
-uint32_t world_rack(const struct world *w, int rack)
+uint32_t balancing_rack(const struct world *w, int rack)
 {
     uint32_t nodes = 0;
 
@@ -59,16 +59,16 @@ uint32_t world_rack(const struct world *w, int rack)
     return nodes;
 }
 
-int world_count_racks(const struct world *w, uint32_t nodes)
+int balancing_count_racks(const struct world *w, uint32_t nodes)
 {
     int n = 0;
 
     for (int rack = 1; rack <= w->racks; rack++)
-        n += (nodes & world_rack(w, rack)) != 0;
+        n += (nodes & balancing_rack(w, rack)) != 0;
     return n;
 }
 
-int world_draw_node(const struct world *w, uint32_t nodes)
+int balancing_draw_node(const struct world *w, uint32_t nodes)
 {
     if (!nodes)
         return 0;
@@ -77,7 +77,7 @@ int world_draw_node(const struct world *w, uint32_t nodes)
     return __builtin_ctz(nodes);
 }
 
-bool world_is_down(struct world *w, int node)
+bool balancing_is_down(struct world *w, int node)
 {
     struct weir_node *n = w->nodes[node];
 
@@ -86,25 +86,25 @@ bool world_is_down(struct world *w, int node)
     return !n->io || (!sim_paused(w->s, node) && weir_node_over(n));
 }
 
-void world_start_nodes(void *world)
+void balancing_start_nodes(void *world)
 {
     struct world *w = world;
 
     for (int i = 1; i <= w->n; i++)
-        if (world_present(w) & ~w->held & NODE_BIT(i) && world_is_down(w, i))
+        if (balancing_present(w) & ~w->held & NODE_BIT(i) && balancing_is_down(w, i))
             weir_node_start(w->nodes[i]);
 }
 
-void world_stop(struct world *w, int node)
+void balancing_stop(struct world *w, int node)
 {
-    if (!world_is_down(w, node) && !sim_paused(w->s, node))
+    if (!balancing_is_down(w, node) && !sim_paused(w->s, node))
         weir_node_stop(w->nodes[node]);
-    for (int i = 0; i < 30 && !world_is_down(w, node); i++)
-        world_run(w, 100);
+    for (int i = 0; i < 30 && !balancing_is_down(w, node); i++)
+        balancing_run(w, 100);
     weir_node_crash(w->nodes[node], SIM_PROCESS);
 }
 
-void world_kill(struct world *w, int node)
+void balancing_kill(struct world *w, int node)
 {
     const bool power = (!w->weak || node == w->weak) && draw(w, 0, 1);
 
@@ -112,14 +112,14 @@ void world_kill(struct world *w, int node)
     weir_node_crash(w->nodes[node], power ? SIM_POWER : SIM_PROCESS);
 }
 
-void world_run(struct world *w, int ms)
+void balancing_run(struct world *w, int ms)
 {
     (void)sim_run(w->s, NULL, NULL, ms * NS_PER_MS);
 }
 
 /* ---- replicas ---- */
 
-struct placed world_partition(const struct image_topic *topic, int32_t index)
+struct placed balancing_partition(const struct image_topic *topic, int32_t index)
 {
     struct meta_record r;
 
@@ -128,25 +128,25 @@ struct placed world_partition(const struct image_topic *topic, int32_t index)
                            node_set_of(r.partition.isr)};
 }
 
-struct placement world_partitions(const struct world *w, struct arena *a)
+struct placement balancing_partitions(const struct world *w, struct arena *a)
 {
     struct image_topics topics = image_topics_from(w->image, SLICE_NULL);
     struct placement all = {0};
 
     for (const struct image_topic *t; (t = image_topics_next(&topics));)
         for (int32_t i = 0; image_partition(t, i); i++)
-            *vector_add(a, &all) = world_partition(t, i);
+            *vector_add(a, &all) = balancing_partition(t, i);
     return all;
 }
 
-uint32_t world_holders(const struct world *w)
+uint32_t balancing_holders(const struct world *w)
 {
     struct image_topics topics = image_topics_from(w->image, SLICE_NULL);
     uint32_t nodes = 0;
 
     for (const struct image_topic *t; (t = image_topics_next(&topics));)
         for (int32_t i = 0; image_partition(t, i); i++)
-            nodes |= world_partition(t, i).replicas;
+            nodes |= balancing_partition(t, i).replicas;
     return nodes;
 }
 
@@ -155,7 +155,7 @@ static void add_segment_size(void *sum, const char *path, bool is_dir, int64_t s
     *(int64_t *)sum += path_ends_with(path, ".log") ? size : 0;
 }
 
-int64_t world_replica_bytes(const struct world *w, const struct placed *p, int node)
+int64_t balancing_replica_bytes(const struct world *w, const struct placed *p, int node)
 {
     int64_t sum = 0;
     char folder[64];
@@ -168,7 +168,7 @@ int64_t world_replica_bytes(const struct world *w, const struct placed *p, int n
     return sum;
 }
 
-struct slice world_setting(const struct world *w, const char *name)
+struct slice balancing_setting(const struct world *w, const char *name)
 {
     return image_config(w->image, CONFIG_BROKER, SLICE(""), name);
 }

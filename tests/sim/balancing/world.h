@@ -64,17 +64,17 @@ static inline int count_nodes(uint32_t nodes)
 
 /* ---- world.c ---- */
 
-void world_make_nodes(struct world *w);
-uint32_t world_present(const struct world *w); /* the nodes that run, or will run again */
-uint32_t world_staying(const struct world *w); /* those of them that aren't to leave */
-uint32_t world_rack(const struct world *w, int rack);
-int world_count_racks(const struct world *w, uint32_t nodes);
-int world_draw_node(const struct world *w, uint32_t nodes); /* 0: the set is empty */
-bool world_is_down(struct world *w, int node);
-void world_start_nodes(void *world); /* those that are present, and not held */
-void world_stop(struct world *w, int node);
-void world_kill(struct world *w, int node);
-void world_run(struct world *w, int ms);
+void balancing_make_nodes(struct world *w);
+uint32_t balancing_present(const struct world *w); /* the nodes that run, or will run again */
+uint32_t balancing_staying(const struct world *w); /* those of them that aren't to leave */
+uint32_t balancing_rack(const struct world *w, int rack);
+int balancing_count_racks(const struct world *w, uint32_t nodes);
+int balancing_draw_node(const struct world *w, uint32_t nodes); /* 0: the set is empty */
+bool balancing_is_down(struct world *w, int node);
+void balancing_start_nodes(void *world); /* those that are present, and not held */
+void balancing_stop(struct world *w, int node);
+void balancing_kill(struct world *w, int node);
+void balancing_run(struct world *w, int ms);
 
 /* A partition of the committed metadata. It is valid until the simulation continues. */
 struct placed {
@@ -85,11 +85,11 @@ struct placed {
 struct placement {
     VECTOR(struct placed);
 };
-struct placed world_partition(const struct image_topic *topic, int32_t index);
-struct placement world_partitions(const struct world *w, struct arena *a);
-uint32_t world_holders(const struct world *w); /* the brokers that have replicas */
-int64_t world_replica_bytes(const struct world *w, const struct placed *p, int node); /* on its disk */
-struct slice world_setting(const struct world *w, const char *name);                  /* of the cluster */
+struct placed balancing_partition(const struct image_topic *topic, int32_t index);
+struct placement balancing_partitions(const struct world *w, struct arena *a);
+uint32_t balancing_holders(const struct world *w); /* the brokers that have replicas */
+int64_t balancing_replica_bytes(const struct world *w, const struct placed *p, int node); /* on its disk */
+struct slice balancing_setting(const struct world *w, const char *name);                  /* of the cluster */
 
 static inline bool is_moving(const struct record_partition *p)
 {

@@ -13,8 +13,7 @@ buildah add --quiet "$container" "$base" /
 buildah commit --quiet --rm "$container" base >/dev/null
 buildah build --pull-never --build-arg BASE=base --label "org.opencontainers.image.version=$version" --tag weir .
 buildah push --quiet weir "oci:$work/image:weir:$version"
-# Older versions of Docker load an archive only if it has manifest.json, and newer ones write it, too.
-# Kubernetes finds an image that containerd has imported only by the long form of its name.
+# Older versions of Docker load an archive only if it has this file, and newer ones write it, too.
 python3 - "$work/image" "weir:$version" <<'PY'
 import json, sys
 top, name = sys.argv[1:]
@@ -23,11 +22,7 @@ def blob(of):
 def read(path):
     with open(f"{top}/{path}") as f:
         return json.load(f)
-index = read("index.json")
-index["manifests"][0]["annotations"]["io.containerd.image.name"] = f"docker.io/library/{name}"
-with open(f"{top}/index.json", "w") as f:
-    json.dump(index, f)
-image = read(blob(index["manifests"][0]))
+image = read(blob(read("index.json")["manifests"][0]))
 with open(f"{top}/manifest.json", "w") as f:
     json.dump([{"Config": blob(image["config"]), "RepoTags": [name], "Layers": [blob(layer) for layer in image["layers"]]}], f)
 PY

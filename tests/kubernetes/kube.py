@@ -71,7 +71,7 @@ class Kubernetes(Process):
         assert self.alive(), self.tail()
 
     def load_image(self, archive):
-        run(*self.inside, "ctr", "--namespace", "k8s.io", "images", "import", archive, timeout=600)
+        run(*self.inside[:-1], "load", archive, timeout=600)
 
     def _stop_and_check(self):
         cgroup, changed = f"kube-{self.pid}", machine_settings() ^ self._settings

@@ -1,10 +1,19 @@
 #include "broker/control/balancer/watch.h"
+#include <sys/param.h>
 
 enum { POLL_SHARE = 20 }; /* polling takes at most 1/20 of a core */
 
 void watch_clear(struct broker_watch *w, struct heap *heap)
 {
     vector_drop(heap, w);
+}
+
+/* Invariant 4. */
+static void forget_shared_outage(struct broker_watch *w, int64_t began_ms, int64_t now_ms)
+{
+    for (int i = 0; i < w->n; i++)
+        if (w->v[i].fenced)
+            w->v[i].fenced_ms += now_ms - MAX(w->v[i].fenced_ms, began_ms);
 }
 
 bool watch_set_image(struct broker_watch *w, struct heap *heap, const struct image *image, int64_t now_ms)
@@ -25,6 +34,8 @@ bool watch_set_image(struct broker_watch *w, struct heap *heap, const struct ima
         if (!is_new && b->epoch == in->reg.epoch && b->fenced == in->reg.fenced &&
             b->stopping == in->reg.in_controlled_shutdown)
             continue;
+        if (b->fenced && !in->reg.fenced)
+            forget_shared_outage(w, b->fenced_ms, now_ms);
         *b = (struct watched_broker){.id = in->reg.id,
                                      .epoch = in->reg.epoch,
                                      .fenced = in->reg.fenced,

@@ -3,7 +3,9 @@
  *
  * Always: 1. Time counts from watch_clear(). So for a new controller, each broker has only just started or stopped.
  *         2. A broker is down until it is unfenced, however often it registers.
- *         3. Unless the interval is shorter, a round is followed by a rest that is at least as long as its planning. */
+ *         3. Unless the interval is shorter, a round is followed by a rest that is at least as long as its planning.
+ *         4. When a broker returns, the time for which it was down no longer counts against the others. So after a long outage of
+ *            a zone, the first one back doesn't make the rest count as gone. */
 #pragma once
 #include "base/vector.h"
 #include "metadata/image.h"

@@ -35,6 +35,26 @@ TEST(balancer_round, a_broker_is_gone_by_the_controllers_own_time)
     cluster_stop(&c);
 }
 
+/* After a long outage of several brokers, the first one back doesn't make the others count as gone. */
+TEST(balancer_round, a_shared_outage_does_not_count)
+{
+    struct broker_watch w = {0};
+    struct cluster c;
+
+    cluster_start(&c);
+    cluster_join(&c, 1, NULL);
+    cluster_join(&c, 2, NULL);
+    CHECK(cluster_fence(&c, 1));
+    (void)phase_at(&c, &w, 1000);
+    CHECK(cluster_fence(&c, 2));
+    (void)phase_at(&c, &w, 1030);
+    cluster_join(&c, 2, NULL);
+    CHECK_EQ(phase_at(&c, &w, 5000), PHASE_DOWN);
+    CHECK_EQ(phase_at(&c, &w, 5070), PHASE_GONE);
+    watch_clear(&w, c.w.heap);
+    cluster_stop(&c);
+}
+
 /* The brokers 1 to 3 have all replicas, and 4 is new. */
 static void start(struct cluster *c, int32_t kafka_broker)
 {

@@ -31,7 +31,7 @@ const char *balance_reason_text(enum balance_reason reason)
 
 static bool is_missed(const struct candidate *c)
 {
-    return !c->is_up && !c->leaves && c->load[REPLICAS] > 0;
+    return !c->is_up && !c->leaves && c->has_replicas;
 }
 
 /* True if all brokers of c's rack are down. A single broker is no loss of a rack if other racks can take its place. */

@@ -62,6 +62,7 @@ static void add_partition(struct draft *d, const struct view_partition *seen,
     for (const struct view_replica *r = seen->v; r < seen->v + seen->n; r++) {
         struct candidate *c = draft_candidate(d, r->broker);
 
+        c->has_replicas = true;
         p->is_moving |= r->adding || r->removing;
         is_in_repair |= r->in_repair;
         is_in_sync &= r->in_sync && c->is_up;

@@ -296,6 +296,19 @@ TEST(balance, a_pause_does_not_prolong_its_cause)
     world_drop(w);
 }
 
+/* A broker that is down causes a pause until its last replica has left. */
+TEST(balance, a_broker_is_missed_while_its_replicas_move_away)
+{
+    struct world *w = world_new("-----", 100 * GB);
+
+    add(w, 'a', 1, GB, IDS(3, 0, 1));
+    add(w, 'b', 20, GB, IDS(2));
+    w->replicas[0][2].removing = true;
+    stop(w, 1);
+    CHECK(settle(w).pause && w->copies == 0);
+    world_drop(w);
+}
+
 /* A broker that is to leave isn't dead just because it hasn't responded, so it waits for the end of an outage. */
 TEST(balance, a_silent_broker_is_not_emptied_in_a_pause)
 {

@@ -301,7 +301,7 @@ static void complete_reassignment(struct changer *c, struct change *ch)
         return;
     isr = ids_without(c->out, ch->isr, ch->removing);
     replicas = ids_without(c->out, ch->replicas, ch->removing);
-    /* If Kafka has changed the target of a reassignment, a replica may be in both lists. */
+    /* If the target of a reassignment has changed, a replica may be in both lists. */
     awaited = ch->adding.n < ch->removing.n ? replicas : ids_without(c->out, ch->adding, ch->removing);
     if (!ids_is_subset(awaited, isr) || !changer_may_remove(c, ch, ch->removing) || is_bad_exchange(c, ch))
         return;

@@ -39,7 +39,8 @@ static int replication_factor(const struct record_partition *p, struct ctl_out *
 }
 
 /* The replicas from which a reassignment to `target` begins. If an earlier reassignment is still in progress, replicas that it was
- * adding and that aren't in `target` are removed at once. They stay for now if too few others are in sync. */
+ * adding and that aren't in `target` are removed at once. They stay for now if too few others are in sync, and are
+ * then both adding and removing, so that a cancellation still knows the original replicas. */
 static struct ids drop_unwanted_new_replicas(struct changer *c, struct change *ch, struct ids target)
 {
     struct ids unwanted = ids_without(c->out, ch->old.adding, target);
@@ -56,7 +57,7 @@ void reassignment_start(struct changer *c, struct change *ch, struct ids target,
 
     ch->removing = sorted_difference(c->out, had, target);
     ch->replicas = concat_ids(c->out, target, ch->removing);
-    ch->adding = sorted_difference(c->out, target, ids_without(c->out, had, ch->old.adding));
+    ch->adding = sorted_difference(c->out, ch->replicas, ids_without(c->out, had, ch->old.adding));
     ch->election = election;
     (void)changer_emit_change(c, ch);
 }

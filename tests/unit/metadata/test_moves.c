@@ -232,6 +232,22 @@ TEST(moves, going_back_keeps_min_insync_copies)
     cluster_stop(&c);
 }
 
+/* A cancellation returns to the original replicas, even if a new target has had to keep a replica of the former one. */
+TEST(moves, cancelling_a_second_target_restores_the_original_replicas)
+{
+    static const int32_t first[] = {1, 4, 5}, second[] = {1, 2, 6}, synced[] = {1, 4, 2, 3};
+    struct cluster c;
+
+    start_with_one_replica_in_sync(&c);
+    CHECK_EQ(reassign(&c, "t", 0, 3, first, true)->error_code, 0);
+    CHECK_OK(report_isr(&c, "t", 2, synced));
+    CHECK_EQ(reassign(&c, "t", 0, 3, second, true)->error_code, 0);
+    CHECK_OK(report_isr(&c, "t", 4, synced));
+    CHECK_EQ(reassign(&c, "t", 0, -1, NULL, true)->error_code, 0);
+    CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/1 2 3 L1 E1");
+    cluster_stop(&c);
+}
+
 /* When the last reassignment of a topic has ended, the cluster removes the throttles of its replicas, even if the tool that set them
  * has been killed. */
 TEST(moves, throttles_end_with_the_last_move)

@@ -29,7 +29,7 @@ struct candidate {
     bool is_up;     /* unfenced, and it has responded */
     bool is_usable; /* it may get replicas and leaders */
     bool leaves, is_gone;
-    bool has_replicas; /* also if they are all moving away */
+    bool has_replicas;         /* also if they are all moving away */
     bool keeps_replicas;       /* for now, even if it should be emptied */
     bool has_given, has_taken; /* a replica, in this draft */
     bool lacks_room;           /* for a replica of its share */

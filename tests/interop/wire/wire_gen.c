@@ -89,6 +89,10 @@ static void without_ours(const struct proto_type *t, void *msg)
         ((struct BrokerHeartbeatResponse *)msg)->metadata_max_bytes = 0;
     if (t == &InitializeShareGroupStateRequest_type)
         ((struct InitializeShareGroupStateRequest *)msg)->owner = SLICE_NULL;
+    if (t == &ListPartitionReassignmentsRequest_type)
+        ((struct ListPartitionReassignmentsRequest *)msg)->with_balancer = false;
+    if (t == &ListPartitionReassignmentsResponse_type)
+        ((struct ListPartitionReassignmentsResponse *)msg)->balancer = SLICE("");
     without_ours_in_record(t, msg);
 }
 
@@ -120,7 +124,7 @@ static bool ours(const struct proto_type *t)
     for (int i = 0; i < proto_metadata_n; i++)
         if (t == proto_metadata[i].type)
             return proto_metadata[i].key >= OWN_API_FIRST;
-    return false;
+    return t == &BalancerStatus_type;
 }
 
 static void make(struct tool *w, uint64_t seed, int rounds)

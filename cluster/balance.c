@@ -164,7 +164,7 @@ static const char *pursue_goals(struct draft *d, const struct balance_input *in)
     for (struct candidate *c = d->candidates; c <= unregistered; c++)
         c->is_gone = c == unregistered || (!c->is_up && ids_has(in->gone, c->broker->id));
     const char *outage = find_outage(d, in), *pause = outage ? outage : find_recovery(d);
-    /* A dead broker that is to leave, or a full disk, may be what keeps the outage from ending. */
+    /* Replicas still move off dead leaving brokers and off full disks, because that may end the outage. */
     for (struct candidate *c = d->candidates; c <= unregistered && outage; c++) {
         c->keeps_replicas = c->broker->fenced ? !c->leaves : c->broker->full_dirs.n == 0;
         c->is_usable &= !ids_has(in->unsettled, c->broker->id);

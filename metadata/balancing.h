@@ -7,8 +7,8 @@
  *
  * Loop:   any.
  * Always: 1. An entry commits with its reassignment. Only decide_balancing() adds one, and an operator's reassignment of its partition removes it.
- *         2. An entry counts only while its partition adds just TO and removes just FROM. Any other reassignment is the operator's.
- *            So an outdated entry does no harm.
+ *         2. An entry counts only while its partition is being reassigned from broker FROM to broker TO, with no other change.
+ *            Any other reassignment is the operator's. So an outdated entry does no harm.
  *         3. A list of another version counts as empty, and a malformed entry as absent. */
 #pragma once
 #include "metadata/controller.h"

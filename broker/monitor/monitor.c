@@ -31,7 +31,7 @@ struct monitor {
     struct timer recount;
     _Atomic enum node_stage stage;
     int64_t name_is_known_at; /* dns.cache.ms after the start */
-    bool has_caught_up;       /* at some time since then, and since it was last fenced */
+    bool has_caught_up;       /* it was in sync after that time; fencing resets this */
     bool vote_is_settled;     /* at some time since the start */
     bool stopping;
     struct collector *collector; /* for /metrics and the status page */

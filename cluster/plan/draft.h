@@ -33,7 +33,7 @@ struct candidate {
     bool keeps_replicas;       /* for now, even if it should be emptied */
     bool has_given, has_taken; /* a replica, in this draft */
     bool lacks_room;           /* for a replica of its share */
-    int64_t load[MEASURES];    /* the bytes are those of planned.weight */
+    int64_t load[MEASURES];    /* load[BYTES] is the sum of its partitions' weights */
     int leaders;
     int copies;       /* in progress, which it sends or receives */
     int64_t incoming; /* bytes that it has yet to receive */

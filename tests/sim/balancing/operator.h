@@ -7,4 +7,4 @@
 struct operators *operators_start(struct world *w);
 bool operators_have_filled_topics(void *operators);
 bool operators_are_done(const struct operators *o); /* no request is under way, or due */
-void operators_drop(struct operators *o);           /* also ends their machine */
+void operators_drop(struct operators *o);           /* also stops their simulated machine */

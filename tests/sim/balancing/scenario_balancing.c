@@ -17,7 +17,7 @@ struct run {
     struct operators *operators;
     struct txn_clients *transactions; /* NULL: this seed has none */
     struct arena scratch;
-    uint32_t repairs; /* a bit for each watched partition that is being repaired, by the log */
+    uint32_t repairs; /* a bit for each watched partition that a node's log lines show in repair */
 };
 
 /* ---- the start ---- */

@@ -233,7 +233,7 @@ TEST(moves, going_back_keeps_min_insync_copies)
 }
 
 /* A cancellation returns to the original replicas, even if a new target has had to keep a replica of the former one. */
-TEST(moves, cancelling_a_second_target_restores_the_original_replicas)
+TEST(moves, cancelling_a_changed_reassignment_restores_the_original_replicas)
 {
     static const int32_t first[] = {1, 4, 5}, second[] = {1, 2, 6}, synced[] = {1, 4, 2, 3};
     struct cluster c;

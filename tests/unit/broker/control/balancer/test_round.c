@@ -128,7 +128,7 @@ static const struct {
                {OTHER, PHASE_GONE, .is_cancelled = true}};
 
 /* A move is cancelled only if it can't end, or is in the way of a replacement. */
-TEST_EACH(balancer_round, only_a_hopeless_move_is_cancelled, ENDINGS)
+TEST_EACH(balancer_round, only_a_stuck_or_obstructing_move_is_cancelled, ENDINGS)
 {
     const struct NodeStatusResponse status = {.full_log_dirs = {&SLICE("/data"), row->is_full}};
     struct balancing_done done = {0};

@@ -156,6 +156,17 @@ static const char *find_cluttered_disk(const struct draft *d)
     return NULL;
 }
 
+static const char *find_unknown_rack(const struct draft *d, struct slice rack)
+{
+    if (rack.len == 0)
+        return NULL;
+    for (const struct candidate *c = d->candidates; c < d->candidates + d->n_candidates; c++)
+        if (slice_eq(c->broker->rack, rack))
+            return NULL;
+    return arena_printf(d->a, "no broker is in rack %.*s: correct or delete balancer.leader.rack",
+                        (int)rack.len, rack.p);
+}
+
 /* Returns the pause. */
 static const char *pursue_goals(struct draft *d, const struct balance_input *in)
 {
@@ -185,6 +196,9 @@ static const char *pursue_goals(struct draft *d, const struct balance_input *in)
         if (d->topics.v[i]->is_copied)
             restrict_topic(d->topics.v[i], FOR_NO_GOAL);
     leaders_even_out(d, in->leader_rack, d->moves.n == 0);
+    /* Only at rest, so that it doesn't hide what holds up a move. */
+    if (!d->obstacle && d->moves.n == 0 && d->view->moving == 0)
+        d->obstacle = find_unknown_rack(d, in->leader_rack);
     return NULL;
 }
 

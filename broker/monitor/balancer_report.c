@@ -7,6 +7,14 @@
 static const char *const mode_names[] = {
     [BALANCER_OFF] = "off", [BALANCER_PROPOSE] = "propose", [BALANCER_ON] = "on"};
 
+/* A move goes on when its drain is cancelled. */
+static const char *reason_text(const struct balancer_move *m, struct ids leaving)
+{
+    if (m->reason == BALANCE_LEAVING && !ids_has(leaving, m->from))
+        return "its broker was to leave, but now stays";
+    return balance_reason_text(m->reason);
+}
+
 static void add_moves(struct arena *a, struct BalancerStatus *out, const struct balancer_state *s,
                       int64_t now_ms)
 {
@@ -20,7 +28,7 @@ static void add_moves(struct arena *a, struct BalancerStatus *out, const struct 
             .partition = m->partition,
             .from = m->from,
             .to = m->to,
-            .reason = SLICE(balance_reason_text(m->reason)),
+            .reason = SLICE(reason_text(m, (struct ids){out->leaving.v, out->leaving.n})),
             .is_proposal = is_proposal,
             .age_ms = m->begin_ms > 0 && m->begin_ms < now_ms ? now_ms - m->begin_ms : 0,
             .bytes = m->bytes,

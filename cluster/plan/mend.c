@@ -41,7 +41,6 @@ static struct candidate *choose_broker(const struct draft *d, const struct plann
 static const char *explain_no_broker(const struct draft *d, const struct planned *p, int at)
 {
     const char *other = p->v[at].seen ? " other" : "";
-    int64_t room = 0;
 
     if (d->n_usable < p->n)
         return arena_printf(d->a,
@@ -55,13 +54,11 @@ static const char *explain_no_broker(const struct draft *d, const struct planned
                             PARTITION_FORMAT " would be in fewer racks without broker %d: add a broker or a "
                                              "disk in its rack, or accept that with `weir drain`",
                             PARTITION_ARGS(p), p->v[at].on->broker->id);
-    for (const struct candidate *c = d->candidates; c < d->candidates + d->n_candidates; c++)
-        if (c->is_usable && !planned_is_on(p, c) && disks_room(c, FILL_TO_EMPTY) > room)
-            room = disks_room(c, FILL_TO_EMPTY);
     return arena_printf(d->a,
-                        PARTITION_FORMAT " has %s, and no other broker has more than %s of free space for "
-                                         "it: add a broker or a disk, or delete records first",
-                        PARTITION_ARGS(p), text_of_bytes(d->a, p->size), text_of_bytes(d->a, room));
+                        PARTITION_FORMAT
+                        " has %s, and with the other moves, no broker can take it and keep "
+                        "%d %% of its disk free: add a broker or a disk, or delete records first",
+                        PARTITION_ARGS(p), text_of_bytes(d->a, p->size), 100 - FILL_TO_EMPTY);
 }
 
 static struct candidate *choose_broker_in_need(const struct draft *d, const struct planned *p, int at,

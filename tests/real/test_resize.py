@@ -119,9 +119,11 @@ def test_a_shrink_is_refused_or_taken_back_without_harm(tmp_path):
     assert balancer(first)["leavingBrokers"] == [] and holders(first) == {1, 3}
 
     configure(first, "balancer.mode=on,balancer.bytes.per.second=1000")
-    assert "Don't stop broker 3" in first.weir("cluster resize 2 --yes --timeout 1", code=1).stderr
+    assert "may still be on broker 3" in first.weir("cluster resize 2 --yes --timeout 1", code=1).stderr
     assert "broker 3 is to leave" in first.weir("status").stdout
+    wait_for_balancer(first, "it empties the broker", lambda state: "is to leave" in str(state["moves"]))
     assert first.json("cluster resize 3 --yes")["kept"] == [3] and balancer(first)["leavingBrokers"] == []
+    assert "is to leave" not in str(balancer(first)["moves"])
 
     configure(first, "balancer.mode=off,balancer.bytes.per.second=100000000")
     assert first.json("cluster resize 2 --yes")["emptied"] == [3] and holders(first) == {1, 2}
@@ -141,6 +143,30 @@ def test_a_shrink_keeps_the_throttle_of_another_move(tmp_path):
     cluster.weir("reassign-partitions --execute --throttle 1000", "--reassignment-json-file", plan)
     cluster.weir("cluster resize 2 --yes")
     assert "throttled.rate=1000" in cluster.weir("configs --describe --broker 2").stdout
+    cluster.stop()
+
+
+def test_a_shrink_says_that_it_waits_for_the_operators_move(tmp_path):
+    cluster = make_cluster(tmp_path, COMBINED, BROKER).start()
+    fill(cluster, 1)
+    plan = tmp_path / "plan.json"
+    plan.write_text(json.dumps({"version": 1, "partitions": [{"topic": "orders", "partition": 0, "replicas": [2]}]}))
+    cluster.weir("reassign-partitions --execute --throttle 1000", "--reassignment-json-file", plan)
+    follow(cluster, "Place a topic yourself")
+    configure(cluster, "balancer.mode=on")
+    assert "your own reassignments" in cluster.weir("cluster resize 1 --yes --timeout 0", code=1).stderr
+    cluster.stop()
+
+
+def test_a_drain_that_costs_a_rack_says_that_it_is_not_throttled(tmp_path):
+    cluster = make_cluster(tmp_path, COMBINED, BROKER, BROKER)
+    for node, rack in zip(cluster.nodes, "aab"):
+        node.settings.append(f"broker.rack={rack}")
+    clients.create_topic(cluster.start(), "orders", assignment=[[1, 3]])
+    configure(cluster, "balancer.mode=on")
+    assert "not throttled" in cluster.weir("drain 3 --dry-run").stderr
+    for arguments in ("3 --throttle 1000", "1"):
+        assert "not throttled" not in cluster.weir(f"drain {arguments} --dry-run").stderr
     cluster.stop()
 
 

@@ -208,7 +208,8 @@ const struct DescribeConfigsResponse_DescribeConfigsResult *configs_described(st
         return NULL;
     const entity_configs *result = &out->results.v[0];
     if (result->error_code) {
-        tool_fail(t, "%.*s: %s", (int)name.len, name.p,
+        tool_fail(t, "%s: %s",
+                  name.len > 0 ? arena_str(&t->arena, name) : "the default settings can't be read",
                   tool_error_text(t, result->error_code, result->error_message));
         return NULL;
     }

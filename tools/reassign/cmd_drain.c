@@ -155,6 +155,9 @@ static void drain_broker(struct tool *t, struct view *v, struct view_broker b)
                 plan.moves.n, b.id, text_of_bytes(&t->arena, plan.bytes));
     if (plan.fewer_racks > 0)
         tool_warn(t, "%d partitions will be in fewer racks than now.", plan.fewer_racks);
+    if (plan.fewer_racks > 0 && view_balances_itself(v) && flag_number(&t->flags, "throttle") < 0)
+        tool_warn(t, "The balancer doesn't make such moves, so all start at once and are not throttled. "
+                     "Use --throttle to limit them.");
     if (flag_given(&t->flags, "dry-run"))
         return;
     if (plan.moves.n &&

@@ -305,8 +305,9 @@ static void resize(struct resize *r)
         return;
     if (r->leaving.n > 0 && !persist(r, empty_brokers)) {
         tool_warn(r->t,
-                  "Don't stop %s. The same command continues, and `weir cluster resize` with the former "
-                  "number takes the shrink back.",
+                  "Replicas may still be on %s. Keep the data, and stop no broker that still runs.\n"
+                  "The same command continues, and `weir cluster resize` with the former number "
+                  "takes the shrink back.",
                   brokers_text(r->t, r->leaving));
         r->t->exit = EXIT_FAILED;
         return;

@@ -227,7 +227,7 @@ TEST(balance, a_drain_of_several_brokers_counts_them_all)
     add(w, 'a', 5, 10 * GB, IDS(1));
     add(w, 'a', 5, 10 * GB, IDS(2));
     CHECK(!plan_drain(&w->arena, &w->view, IDS(2)).why);
-    CHECK(strstr(plan_drain(&w->arena, &w->view, IDS(1, 2)).why, "free space"));
+    CHECK(strstr(plan_drain(&w->arena, &w->view, IDS(1, 2)).why, "keep 10 % of its disk free"));
     world_drop(w);
 }
 
@@ -466,6 +466,23 @@ TEST(balance, leaders_prefer_a_rack)
     world_drop(w);
 }
 
+/* A preferred rack that no broker has is reported, but stops nothing, and hides no obstacle of a move. */
+TEST(balance, an_unknown_leader_rack_is_reported)
+{
+    struct world *w = world_new("abb", 1000 * GB);
+
+    add(w, 'a', 9, GB, IDS(0, 1, 2));
+    w->in.leader_rack = SLICE("c");
+    CHECK(strstr(settle(w).obstacle ?: "", "no broker is in rack c"));
+    CHECK_EQ(load_of(w, 0, 0).leaders, 3);
+    w->view.moving = 1;
+    CHECK(!settle(w).obstacle);
+    w->view.moving = 0;
+    w->in.leader_rack = SLICE("b");
+    CHECK(!settle(w).obstacle);
+    world_drop(w);
+}
+
 static const struct {
     int partitions;
     int64_t least, swing, giant;
@@ -561,7 +578,8 @@ TEST(balance, random_clusters_come_to_rest)
         if (w->in.gone.n)
             stop(w, gone);
         const struct balance_round end = settle(w);
-        CHECK(end.pause || end.obstacle || !w->in.leaving.n || load_of(w, leaving, 0).replicas == 0);
+        const bool is_blocked = end.obstacle && !strstr(end.obstacle, "balancer.leader.rack");
+        CHECK(end.pause || is_blocked || !w->in.leaving.n || load_of(w, leaving, 0).replicas == 0);
         random = w->random;
         world_drop(w);
     }

@@ -173,7 +173,7 @@ TEST(plan, impossible_drain_is_refused)
     w->view.n_partitions = 0;
     ADD(w, 600000, 1);
     CHECK(strstr(plan_drain(&w->arena, &w->view, (struct ids){(int32_t[]){1}, 1}).why,
-                 "600 KB, and no other broker has more than 400 KB"));
+                 "600 KB, and with the other moves, no broker can take it"));
     w->view.brokers[0].fenced = true;
     CHECK(strstr(plan_drain(&w->arena, &w->view, (struct ids){(int32_t[]){1}, 1}).why,
                  "has the only replica in sync of t-0: start it first"));

@@ -726,8 +726,8 @@ def test_records_are_shown_decoded_and_sent_again_as_bytes(broker, page, topic):
     assert copy == original
 
 
-@pytest.mark.soak
 def test_records_are_listed_as_bytes_while_the_registry_is_down(broker, page, topic, tmp_path):
+    """The page knows this failure by the words of its message."""
     create_topic(broker, topic, [framed(1, b"\6Ann")])
     page.visit(Ui(tmp_path, broker, "--schema-registry=http://127.0.0.1:1").url)
     page.find("main table")

@@ -13,7 +13,7 @@ import {valueView} from './value.js';
 import {openResendDialog, openWriteDialog} from './write.js';
 
 const LIVE_RECORDS_MAX = 100;
-const SCHEMA_FAILURE = /(fetch|read) schema \d/;
+const SCHEMA_FAILURE = /(fetch|read) schema \d/; // the words of tools/console/program/sql_registry.c
 const STARTS = [['newest', 'Newest'], ['oldest', 'Oldest'], ['offset', 'From an offset'], ['time', 'From a time'], ['live', 'Live']];
 
 // ---- one record ----

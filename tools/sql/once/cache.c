@@ -1,5 +1,6 @@
-/* Once a second, the thread of a copy asks where its topic ends. When it has read that far, the copy is known to be as new as the
- * question. The thread ends at its first error, and the next query makes a new copy. */
+/* Once a second, the thread of a copy asks where its topic ends. Every three seconds it also checks that the topic is still the same.
+ * When it has read that far, the copy is known to be as new as that check. The thread ends at its first error, and the next query makes a
+ * new copy. */
 #include "tools/sql/once/cache.h"
 #include "base/map.h"
 #include "tools/sql/once/latest.h"
@@ -11,7 +12,7 @@ enum {
     COPIES_MAX = 32,
     COPY_MEMORY_KIB = 4 << 10,
     CHECK_INTERVAL_MS = 1000,
-    REREAD_INTERVAL_MS = 10000,
+    REREAD_INTERVAL_MS = 3000, /* each time takes a new connection */
     AGE_MAX_MS = 5000,
     UNUSED_MAX_MS = 60 * 60 * 1000,
     FOLLOWER_WAIT_MS = 100,
@@ -121,7 +122,7 @@ static bool check_topic(struct follower *f)
     struct once_copy *c = f->copy;
     struct once_ranges now;
 
-    f->checked_ms = sql_cluster_monotonic_ms(c->cluster);
+    c->active_ms = f->checked_ms = sql_cluster_monotonic_ms(c->cluster);
     if (!once_ranges_find(c->cluster, &f->scratch, c->source->topic, &now, &f->error) ||
         now.n != f->checked.n)
         return false;
@@ -187,7 +188,7 @@ static bool follow_step(struct follower *f)
     if (f->n_behind == 0) {
         int64_t now_ms = sql_cluster_monotonic_ms(c->cluster);
 
-        c->complete_ms = f->checked_ms;
+        c->complete_ms = f->reread_ms;
         if (now_ms - f->checked_ms >= CHECK_INTERVAL_MS)
             return (c->users > 0 || now_ms - c->used_ms < UNUSED_MAX_MS) && check_topic(f);
     }
@@ -392,6 +393,17 @@ struct sql_table_cache *sql_table_cache_new(struct heap *heap, struct sql_cluste
         .heap = heap, .cluster = cluster, .directory = directory ? heap_str(heap, SLICE(directory)) : NULL};
     pthread_mutex_init(&cache->lock, NULL);
     return cache;
+}
+
+void sql_table_cache_forget(struct sql_table_cache *cache, const char *topic)
+{
+    if (!cache)
+        return;
+    pthread_mutex_lock(&cache->lock);
+    for (int i = 0; i < cache->copies.n; i++)
+        if (strcmp(cache->copies.v[i]->source->topic, topic) == 0)
+            end_copy(cache->copies.v[i]);
+    pthread_mutex_unlock(&cache->lock);
 }
 
 void sql_table_cache_drop(struct sql_table_cache *cache)

@@ -12,3 +12,6 @@ struct once_copy *once_copy_acquire(struct once_query *q, const struct sql_sourc
 void once_copy_release(struct once_copy *c); /* NULL is fine */
 /* Returns the first row from `s->key` to `last_key` in `s->values`, and moves `s->key` past it. Null: there is none. */
 struct slice once_copy_next(struct once_copy *c, struct once_step *s, struct slice last_key);
+
+/* No later query uses the present copies of the topic. A NULL cache is fine. */
+void sql_table_cache_forget(struct sql_table_cache *cache, const char *topic);

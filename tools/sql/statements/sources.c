@@ -1,6 +1,7 @@
 /* CREATE, ALTER and DROP of streams, tables and types. */
 #include "metadata/topic_name.h"
 #include "tools/sql/common/registry.h"
+#include "tools/sql/once/cache.h"
 #include "tools/sql/statements/statements.h"
 #include "tools/sql/syntax/parse.h"
 #include <sys/param.h>
@@ -377,6 +378,8 @@ bool sql_run_drop(struct sql_run *r)
         !sql_commit_removals(r, arena_printf(r->arena, "Dropped %s; its topic %s %s", source->name,
                                              source->topic, deletes_topic ? "was deleted" : "stays")))
         return false;
+    if (deletes_topic)
+        sql_table_cache_forget(r->session->options.table_cache, source->topic);
     if (deletes_topic && (!sql_cluster_delete_topic(r->cluster, source->topic, r->e) ||
                           !delete_subject(r, source->topic, "key", source->key.kind) ||
                           !delete_subject(r, source->topic, "value", source->value.kind)))

@@ -4,6 +4,9 @@
 
 #define CHECK_ROWS(sql, rows) CHECK_STR(sql_world_run(w, sql), rows)
 #define PULL                  "SELECT n FROM t WHERE k = 'a'"
+#define CREATE                                                                                               \
+    "CREATE TABLE t (k STRING PRIMARY KEY, n INT) WITH (kafka_topic = 't', value_format = 'DELIMITED', "     \
+    "partitions = 2);"
 
 static struct sql_world *w;
 static struct sql_table_cache *cache;
@@ -13,9 +16,7 @@ static void begin(void)
     w = sql_world_new(heap_new(false), 1);
     cache = sql_table_cache_new(w->rows.heap, w->cluster, "/tmp");
     sql_world_restart(w, &(struct sql_options){.table_cache = cache});
-    CHECK_ROWS("CREATE TABLE t (k STRING PRIMARY KEY, n INT) WITH (kafka_topic = 't', value_format = "
-               "'DELIMITED', partitions = 2)",
-               "");
+    CHECK_ROWS(CREATE, "");
     memory_append(w->cluster, "t", 0, -1, "a", "1");
     memory_append(w->cluster, "t", 1, -1, "b", "2");
     CHECK_ROWS(PULL, "1");
@@ -37,6 +38,11 @@ static void pass_time(int64_t ms)
     c->now_ms += ms;
 }
 
+static int64_t elapsed_ms(void)
+{
+    return sql_cluster_wall_ms(w->cluster) - MEMORY_START_MS;
+}
+
 /* A query reads the topic itself while the copy is behind, and its rows then say nothing about the copy. */
 static bool copy_has_rows(const char *sql, const char *rows)
 {
@@ -53,13 +59,13 @@ static void wait_for_rows(const char *sql, const char *rows)
     CHECK_ROWS(sql, rows);
 }
 
-/* Once a table is copied, a query by key reads no record. */
+/* Once a table is copied, a query by key reads no record. The copy reads one every three seconds. */
 TEST(sql_table_cache, finds_keys_without_reading)
 {
     begin();
     CHECK_ROWS("SELECT k, n, ROWPARTITION FROM t WHERE k IN ('b', 'c', 'a', 'b')", "a|1|0; b|2|1");
     CHECK_ROWS("SELECT n FROM t WHERE k = 'a' AND n = 2", "");
-    CHECK(memory_find_topic(w->cluster, "t")->records_read < 4);
+    CHECK(memory_find_topic(w->cluster, "t")->records_read < 4 + elapsed_ms() / 3000);
     CHECK_ROWS("SELECT ROWVALUE_TEXT FROM t WHERE k = 'a'", "1");
     end();
 }
@@ -90,6 +96,30 @@ TEST(sql_table_cache, notices_another_topic)
     wait_for_rows(PULL, "5");
     memory_find_topic(w->cluster, "t")->partitions.v[0].v[0].record.value.p[0] = '6';
     wait_for_rows(PULL, "6");
+    end();
+}
+
+/* That takes at most five seconds, even if the new topic has the same offsets. */
+TEST(sql_table_cache, notices_another_topic_in_time)
+{
+    begin();
+    for (int i = 0; i < 2; i++) {
+        MEMORY_LOCK(c, w->cluster);
+
+        memory_find_topic(c, "t")->partitions.v[i].v[0].record.value.p[0] = '6';
+    }
+    for (const int64_t limit = elapsed_ms() + 5000; elapsed_ms() <= limit;)
+        if (strcmp(sql_world_run(w, PULL), "6") == 0)
+            break;
+    CHECK_ROWS(PULL, "6");
+    end();
+}
+
+/* A server that deletes a topic itself returns none of its rows afterwards. */
+TEST(sql_table_cache, forgets_a_dropped_topic_at_once)
+{
+    begin();
+    CHECK_ROWS("DROP TABLE t DELETE TOPIC;" CREATE PULL, "");
     end();
 }
 

@@ -111,6 +111,20 @@ static const struct sql_type *type_of(struct printer *p, const struct sql_node *
     return compiled ? sql_expression_type(compiled) : sql_type_of(SQL_NULL);
 }
 
+static const char *expression(struct printer *p, const struct sql_node *node);
+
+/* Flink would parse a flat chain of ANDs or ORs into a tree as deep as the chain is long. So this prints it in halves. */
+static const char *chain(struct printer *p, const struct form *f, const struct sql_node *const *operands,
+                         int n)
+{
+    if (n == 1)
+        return expression(p, operands[0]);
+
+    const char *left = chain(p, f, operands, n / 2);
+    return TEXT("%s%s%s%s%s", f->before, left, f->between, chain(p, f, operands + n / 2, n - n / 2),
+                f->after);
+}
+
 static const char *expression(struct printer *p, const struct sql_node *node)
 {
     if (node->kind == SQL_NODE_COLUMN)
@@ -127,6 +141,8 @@ static const char *expression(struct printer *p, const struct sql_node *node)
     for (const struct form *f = forms; f < forms + sizeof(forms) / sizeof(forms[0]); f++) {
         if (f->kind != node->kind || (f->function && strcmp(f->function, node->name.text) != 0))
             continue;
+        if (node->kind == SQL_NODE_AND || node->kind == SQL_NODE_OR)
+            return chain(p, f, node->operands.v, node->operands.n);
 
         const char *operands = f->function && node->operands.n == 0 ? "*" : "";
         for (int i = 0; i < node->operands.n; i++)

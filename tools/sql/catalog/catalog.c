@@ -10,9 +10,12 @@
  * 1. An edit of the first three kinds without a value removes the name.
  * 2. Only the first record with the next version counts. A writer reads its own record back, and sees by the random id whether it has won.
  * 3. A record that counts but can't be loaded changes only the version. So all releases agree on which records count.
- * 4. A reader begins with the last record that has counted. If that has another id now, the topic is a new one. */
+ * 4. A reader begins with the last record that has counted. If that has another id now, the topic is a new one.
+ * 5. A query is loaded only if its state's topic is _weir-sql-<service id>-<query id>-<8 hex digits>. Servers write to that topic, and
+ *    TERMINATE deletes it, so a copied or forged record must not name one of another service id. */
 #include "tools/sql/catalog/catalog.h"
 #include "base/map.h"
+#include "base/text.h"
 #include "metadata/topic_name.h"
 #include "tools/sql/common/report.h"
 #include "tools/sql/syntax/parse.h"
@@ -46,7 +49,7 @@ struct sql_catalog {
     struct heap *heap;
     struct sql_cluster *cluster;
     struct arena arena;
-    const char *topic;
+    const char *service_id, *topic;
     struct layer shared, own;
     struct sql_catalog_image image;
     int64_t next_offset;
@@ -178,6 +181,19 @@ static void apply_entry(struct sql_catalog *c, struct layer *layer, struct entry
     }
 }
 
+/* A service id may have a '-', so a query's id may not. */
+static bool has_own_state(const struct sql_catalog *c, struct arena *a, const struct sql_definition *d)
+{
+    const char *prefix = arena_printf(a, SQL_INTERNAL_PREFIX "%s-%s-", c->service_id, d->id);
+
+    if (strchr(d->id, '-') || !slice_starts_with(SLICE(d->state_topic), prefix))
+        return false;
+
+    const char *digits = d->state_topic + strlen(prefix);
+
+    return strlen(digits) == 8 && strspn(digits, "0123456789abcdef") == 8;
+}
+
 enum mode { CHECK_ONLY, APPLY };
 
 static bool load_change(struct sql_catalog *c, struct layer *layer, const json_t *change, enum mode mode,
@@ -194,6 +210,8 @@ static bool load_change(struct sql_catalog *c, struct layer *layer, const json_t
 
         arena_init(&entry->arena, c->heap, SIZE_MAX);
         ok = load_edit(&entry->arena, json_array_get(edits, i), &entry->edit, &why);
+        if (ok && entry->edit.definition && layer == &c->shared)
+            ok = has_own_state(c, &entry->arena, entry->edit.definition);
         if (ok && has_value(entry) && (memory += arena_size(&entry->arena)) > MEMORY_MAX)
             ok = sql_fail(&why, "it is full; drop what is no longer needed");
     }
@@ -304,6 +322,7 @@ struct sql_catalog *sql_catalog_new(struct heap *heap, struct sql_cluster *clust
 
     *c = (struct sql_catalog){.heap = heap, .cluster = cluster};
     arena_init(&c->arena, heap, SIZE_MAX);
+    c->service_id = arena_str(&c->arena, SLICE(service_id));
     c->topic = arena_printf(&c->arena, SQL_INTERNAL_PREFIX "%s-catalog", service_id);
     for (int kind = 0; kind < NAMESPACES; kind++) {
         map_init(&c->shared.names[kind], heap, seed);

@@ -200,6 +200,37 @@ TEST(sql_statements, state_outlives_a_replacement_but_not_a_termination)
     CHECK(state->is_deleted);
 }
 
+/* The records of a catalog are copied to that of another service id. */
+TEST(sql_statements, termination_spares_the_state_of_another_service_id)
+{
+    WORLD(w);
+
+    sql_world_restart(w, &(struct sql_options){.service_id = "default_-2"});
+    RUN(w, STREAM COPY);
+    const struct memory_topic *state =
+        memory_find_topic(w->cluster, image_of(w)->queries.v[0].definition->state_topic);
+    const struct memory_partition *changes =
+        memory_find_topic(w->cluster, "_weir-sql-default_-2-catalog")->partitions.v;
+
+    sql_world_restart(w, &(struct sql_options){0});
+    RUN(w, STREAM);
+    memory_append_record(w->cluster, CATALOG, &changes->v[1].record);
+    RUN(w, "TERMINATE ALL");
+    CHECK(!state->is_deleted);
+    CHECK_EQ(image_of(w)->unreadable, 1);
+}
+
+TEST(sql_statements, chain_for_flink_is_a_balanced_tree)
+{
+    WORLD(w);
+
+    RUN(w, "CREATE STREAM s (n BOOLEAN)" ON_ORDERS);
+    sql_world_restart(w, &(struct sql_options){.flink_brokers = "a:9092"});
+    check_has(sql_world_run(
+                  w, "EXPLAIN SELECT n FROM s WHERE n OR FALSE OR TRUE OR n AND TRUE AND FALSE EMIT CHANGES"),
+              "WHERE ((a.`n` OR FALSE) OR (TRUE OR (a.`n` AND (TRUE AND FALSE))));");
+}
+
 TEST(sql_statements, query_keeps_its_types_and_only_settings_with_an_effect)
 {
     WORLD(w);

@@ -71,7 +71,7 @@ def linux(tmp_path):
     return OtherLinux(tmp_path)
 
 
-def test_there_are_four_files_with_their_checksums():
+def test_there_are_five_files_with_their_checksums():
     checked = run("sha256sum", "--check", "SHA256SUMS", cwd=DIST).stdout.splitlines()
     assert len(checked) == len(os.listdir(DIST)) - 1 == 5
 

@@ -134,15 +134,17 @@ def test_last_release_is_upgraded_and_can_be_brought_back(old_package, machines,
 
 @pytest.mark.soak
 @pytest.mark.timeout(2400)
-def test_only_the_operator_raises_the_feature_level_and_can_lower_it_to_go_back(next_package, machines, package):
+def test_only_the_operator_raises_the_feature_level_and_nobody_lowers_it(next_package, machines, package):
+    """Until it is raised, the cluster can go back."""
     cluster = BusyCluster(machines, package)
     before = new_levels.NEW["weir.version"]
     machines.weir("features", "upgrade", "--feature", f"weir.version={before}", "--yes")
-    cluster.change_to(next_package)
-    assert cluster.level() == before
-    for command, level in ("upgrade", before + 1), ("downgrade", before):
-        machines.weir("features", command, "--feature", f"weir.version={level}", "--yes")
-        until(f"the level is {level}", lambda: cluster.level() == level)
-        cluster.wait_progress()
-    cluster.change_to(package)
+    for version in next_package, package, next_package:
+        cluster.change_to(version)
+        assert cluster.level() == before
+    machines.weir("features", "upgrade", "--feature", f"weir.version={before + 1}", "--yes")
+    until("the level has risen", lambda: cluster.level() == before + 1)
+    refusal = machines[0].sh(f"weir features -b {machines.bootstrap} downgrade --feature weir.version={before} --unsafe --yes 2>&1", code=1)
+    assert "records that an older weir can't read" in refusal
+    cluster.wait_progress()
     cluster.end_and_check()

@@ -8,6 +8,7 @@ from pathlib import Path
 from harness.cache import conda_program
 from harness.ports import free_port
 from harness.process import Process
+from harness.wait import until
 
 MINIO_PACKAGE = "minio-server=2025.01.20.14.49.07"
 
@@ -71,3 +72,11 @@ class MinioBucket(Process):
     def objects(self):
         """MinIO has a directory for each."""
         return {os.path.relpath(directory, self._files) for directory, _, files in os.walk(self._files) if "xl.meta" in files}
+
+
+def await_point(bucket, cluster):
+    """The next point may have been cut before this call, but not the one after it. That has its receipt when a third follows."""
+    def count():
+        return sum(name.startswith(f"{cluster.id}/points/") for name in bucket.objects())
+    before = count()
+    until("three more restore points", lambda: count() >= before + 3)

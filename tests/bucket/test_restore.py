@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from confluent_kafka import OFFSET_BEGINNING, TIMESTAMP_CREATE_TIME, KafkaError, TopicPartition
 
+from bucket.buckets import await_point
 from harness import clients, wire
 from harness.cleanup import at_end
 from harness.node import SEVERAL_LOOPS, WEIR, Node, weir
@@ -25,14 +26,6 @@ QUICK = ["backup.interval.ms=200", "remote.log.manager.task.interval.ms=100", "l
 ALONE = ["offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1"]
 ACLS = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"]
 NOT_LEADER, POLICY_VIOLATION, INVALID_RECORD = 6, 44, 87
-
-
-def await_point(bucket, cluster):
-    """The next point may have been cut before this call, but not the one after it. That has its receipt when a third follows."""
-    def count():
-        return sum(name.startswith(f"{cluster.id}/points/") for name in bucket.objects())
-    before = count()
-    until("three more restore points", lambda: count() >= before + 3)
 
 
 def burn_down(cluster):

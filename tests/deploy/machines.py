@@ -15,6 +15,7 @@ from harness.wait import until
 RUN = Path("/run/machines")
 NAMES = ("a.example", "b.example", "c.example")
 SETTINGS = "/etc/weir/server.properties"
+SHARED = "/mnt/nfs"  # the same directory on all machines
 
 # Replaces ssh: runs the command in the namespaces of the machine's first process.
 SSH = f"""#!/bin/bash
@@ -48,7 +49,8 @@ class Machine:
         self.cgroup = Path(f"/sys/fs/cgroup{parent}/weir-test-{os.getpid()}-{number}")
         self.cgroup.mkdir(exist_ok=True)
         self.nspawn = Process(RUN / self.name, ["systemd-nspawn", "-q", "-D", self.root, "--boot", f"--machine={host}", "--register=no",
-                                                f"--hostname={self.name}", "--keep-unit", f"--network-namespace-path=/run/netns/{host}"])
+                                                f"--hostname={self.name}", "--keep-unit", f"--network-namespace-path=/run/netns/{host}",
+                                                f"--bind={RUN}/shared:{SHARED}"])
         self.nspawn.prefix = ["sh", "-c", f'echo $$ >{self.cgroup}/cgroup.procs && exec setsid setpriv --pdeathsig KILL "$@"', "sh"]
         at_end(self._power_off)
         self.nspawn.start()
@@ -93,7 +95,7 @@ class Machines(list):
     def __init__(self, count, system, package):
         network.isolate()
         debian.mount_cgroups()
-        RUN.mkdir()
+        (RUN / "shared").mkdir(parents=True)
         (RUN / "hosts").write_text("127.0.0.1 localhost\n" + "".join(f"{network.address(i)} {name}\n" for i, name in enumerate(NAMES, 1)))
         run("mount", "--bind", RUN / "hosts", "/etc/hosts")
         run("dpkg-deb", "-x", package, RUN / "desk")

@@ -12,7 +12,7 @@ from harness.cache import cached
 from harness.node import CLUSTER_ID
 from harness.process import run
 from harness.wait import until
-from releases import new_levels
+from releases import new_features
 
 pytestmark = [pytest.mark.root, pytest.mark.no_sanitizer, pytest.mark.needs("mmdebstrap", "systemd-nspawn")]
 
@@ -52,7 +52,7 @@ class GroupMember(load.Worker):
 
 
 class BusyCluster:
-    def __init__(self, machines, package, format_flags=()):
+    def __init__(self, machines, package):
         self.machines, self.seen = machines, set()
         machines.install(package)
         voters = ",".join(f"{i}@{name}:9093" for i, name in enumerate(NAMES, 1))
@@ -62,9 +62,10 @@ class BusyCluster:
                                  f"listeners=PLAINTEXT://{machine.name}:9092,CONTROLLER://{machine.name}:9093",
                                  f"controller.quorum.voters={voters}", "log.dirs=/var/lib/weir", "default.replication.factor=3",
                                  "min.insync.replicas=2", "transaction.state.log.min.isr=2", "group.initial.rebalance.delay.ms=0",
-                                 *new_levels.SETTINGS)
+                                 "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                                 "super.users=User:ANONYMOUS")
             machine.sh(f"""install -d -o weir -g weir -m 750 /var/lib/weir &&
-                runuser -u weir -- weir format -t {CLUSTER_ID} -c {SETTINGS} {' '.join(format_flags)} &&
+                runuser -u weir -- weir format -t {CLUSTER_ID} -c {SETTINGS} &&
                 systemctl enable --now --no-block weir""")
         machines.wait_serving()
         for topic in "plain", "transactional":
@@ -123,11 +124,16 @@ class BusyCluster:
 
 
 def test_last_release_is_upgraded_and_can_be_brought_back(old_package, machines, package):
-    """After a second upgrade, the cluster raises the new feature levels and uses them."""
-    cluster = BusyCluster(machines, old_package, new_levels.OLD_FLAGS)
-    for version in package, old_package, package:
-        cluster.change_to(version)
-    new_levels.raise_and_use(machines)
+    """The cluster uses the new features before it goes back. After a second upgrade it still has their data, and raises the new levels."""
+    cluster = BusyCluster(machines, old_package)
+    new_features.configure(machines)
+    cluster.change_to(package)
+    new_features.use(machines)
+    cluster.change_to(old_package)
+    cluster.change_to(package)
+    new_features.check_kept(machines)
+    assert cluster.level() == 0
+    new_features.raise_levels_and_use(machines)
     cluster.wait_progress()
     cluster.end_and_check()
 
@@ -137,7 +143,7 @@ def test_last_release_is_upgraded_and_can_be_brought_back(old_package, machines,
 def test_only_the_operator_raises_the_feature_level_and_nobody_lowers_it(next_package, machines, package):
     """Until it is raised, the cluster can go back."""
     cluster = BusyCluster(machines, package)
-    before = new_levels.NEW["weir.version"]
+    before = new_features.WEIR_VERSION
     machines.weir("features", "upgrade", "--feature", f"weir.version={before}", "--yes")
     for version in next_package, package, next_package:
         cluster.change_to(version)

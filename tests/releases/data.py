@@ -1,7 +1,8 @@
 #!/usr/bin/python3
-"""Writes VERSION.tar.xz: three small data directories of the present version, and what clients see in them. Run it once for each release.
+"""Writes VERSION.tar.xz: small data directories of the present version, and what clients see in them. Run it once for each release.
 
-The node of the directory `stopped` was shut down, and that of `killed` was killed. That of `secured` got --secure when it had data."""
+The node of the directory `stopped` was shut down, and that of `killed` was killed. That of `secured` got --secure when it had data.
+services.py writes the directory `services`."""
 import json
 import shutil
 import sys
@@ -19,6 +20,7 @@ from harness.node import Node, weir
 from harness.ports import free_port
 from harness.wait import LIMIT, until
 from real import messages
+from releases import services
 
 HERE = Path(__file__).parent
 ENDINGS = ["stopped", "killed"]
@@ -177,6 +179,7 @@ def main(directory):
     secured.flags = ["--secure"]
     secured.start().stop()
     shutil.copytree(secured.data, content / "secured")
+    services.write(directory / "services", content / "services")
     with tarfile.open(HERE / f"{weir('--version').stdout.split()[1]}.tar.xz", "w:xz") as archive:
         archive.add(content, ".")
 

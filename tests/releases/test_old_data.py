@@ -5,11 +5,17 @@ import shutil
 import pytest
 
 from harness.node import Node
-from releases import data
+from releases import data, services
 
-pytestmark = [pytest.mark.basic, pytest.mark.parametrize("archive", sorted(path.name for path in data.HERE.glob("*.tar.xz")))]
+pytestmark = pytest.mark.basic
 
 
+def releases_since(*first):
+    names = sorted(path.name for path in data.HERE.glob("*.tar.xz"))
+    return pytest.mark.parametrize("archive", [name for name in names if tuple(map(int, name.split(".")[:3])) >= first])
+
+
+@releases_since(0, 1)
 @pytest.mark.parametrize("ending", data.ENDINGS)
 def test_node_serves_the_data_of_a_release_and_adds_to_it(tmp_path, archive, ending):
     shutil.unpack_archive(data.HERE / archive, tmp_path)
@@ -23,9 +29,28 @@ def test_node_serves_the_data_of_a_release_and_adds_to_it(tmp_path, archive, end
     assert [record[3] for record in data.records_of(node, "payments", 0)] == [record[3] for record in expected["payments-0"]] + ["new"]
 
 
+@releases_since(0, 1)
 def test_the_password_that_a_release_has_derived_still_works(tmp_path, archive):
     """The node derives the password from authority.pem at each start. The client has the one that the release wrote."""
     shutil.unpack_archive(data.HERE / archive, tmp_path)
     node = Node(tmp_path / "node", flags=["--secure"])
     shutil.copytree(tmp_path / "secured", node.data)
     node.start().weir("topics --create --topic t", "--command-config", tmp_path / "secured/client.properties")
+
+
+@releases_since(0, 3)
+@pytest.mark.parametrize("source", ["disk", "backup"])
+def test_schemas_tiered_records_and_queries_of_a_release_go_on(tmp_path, archive, source):
+    shutil.unpack_archive(data.HERE / archive, tmp_path)
+    old = tmp_path / "services"
+    node = services.new_node(tmp_path / "node", old / "bucket")
+    if source == "disk":
+        (old / "data").rename(node.data)
+        (old / "sql").rename(node.dir / "sql")
+        node.start()
+    else:
+        node.start().weir(services.ALLOW_TIERING)
+        node.weir("restore --yes", "--bucket", f"file://{old}/bucket")
+    assert services.observe(node) == json.loads((old / "seen.json").read_text())
+    services.order_and_count(node, expected_count=2)
+    node.stop()

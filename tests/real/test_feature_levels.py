@@ -1,7 +1,8 @@
-"""Raises the feature levels that 0.2.0 has brought, as the manual says, and uses what they switch on."""
+"""A cluster that has come from weir 0.1.0 or an older Kafka raises its feature levels as the manual says."""
 import json
 
 from harness import clients, wire
+from harness.cluster import Cluster
 from harness.node import weir
 from harness.wait import LIMIT, until
 from real.messages import errors, frame, response
@@ -9,7 +10,6 @@ from real.messages import errors, frame, response
 SETTINGS = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"]
 OLD = {"metadata.version": 30, "share.version": 0, "streams.version": 0, "weir.version": 0}
 NEW = {"metadata.version": 33, "share.version": 2, "streams.version": 1, "weir.version": 2}
-OLD_FLAGS = [f"--feature={name}={level}" for name, level in OLD.items()]  # for `weir format`
 ADD_RANGE = "acls --add --allow-principal User:a --allow-host 10.0.0.0/8 --operation Read --topic jobs"
 UNSUPPORTED_VERSION = 35
 
@@ -31,9 +31,11 @@ def join_streams_group(address):
         return response("StreamsGroupHeartbeat", 0, connection.exchange(frame("StreamsGroupHeartbeat", 0, join)))
 
 
-def raise_and_use(brokers):
-    """The brokers run the present version with SETTINGS, and have the OLD levels."""
-    nodes = brokers.bootstrap.split(",")
+def test_a_running_cluster_raises_its_levels_and_uses_them(tmp_path):
+    cluster = Cluster(tmp_path, settings=SETTINGS)
+    for node in cluster.nodes:
+        node.format_flags = [f"--feature={name}={level}" for name, level in OLD.items()]
+    nodes = cluster.start().bootstrap.split(",")
     first = nodes[0]
     assert levels(first) == OLD
     assert "needs metadata.version 4.4-IV1" in command(first, ADD_RANGE, code=1).stderr
@@ -49,9 +51,10 @@ def raise_and_use(brokers):
     until("each node has the ACL", lambda: all("host=10.0.0.0/8" in command(node, "acls --list").stdout for node in nodes))
 
     command(first, "configs --alter --group workers --add-config share.auto.offset.reset=earliest")
-    clients.create_topic(brokers, "jobs", 1, replicas=3)
+    clients.create_topic(cluster, "jobs", 1, replicas=3)
     command(first, "produce --topic jobs", input="a\nb\n")
     assert command(first, "share-consume --topic jobs --group workers --max-messages 2").stdout == "a\nb\n"
 
     [task] = until("the coordinator assigns a task", lambda: [t for node in nodes for t in join_streams_group(node)["ActiveTasks"] or []])
     assert task["Partitions"] == [0]
+    cluster.stop()

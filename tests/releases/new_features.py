@@ -1,0 +1,65 @@
+"""What tests/deploy/test_upgrade.py does with the features that are new since 0.2.0."""
+import json
+
+from deploy.machines import SHARED
+from harness import clients
+from harness.wait import until
+from releases.services import ALLOW_TIERING, TIERED
+from schemas.connections import Client as Registry
+
+WEIR_VERSION = 2
+BUCKET = f"{SHARED}/weir"
+SCHEMA = {"schema": '"string"'}
+
+
+def configure(machines):
+    """These settings take effect with the upgrade, and stay in the file when the cluster goes back."""
+    for machine in machines:
+        machine.add_settings(f"bucket.url=file://{BUCKET}", "backup.interval.ms=2000", "remote.log.manager.task.interval.ms=500",
+                             "log.retention.check.interval.ms=500", f"schema.registry.listener={machine.name}:8081")
+        machine.sh(f"""install -d -o weir {BUCKET} && mkdir -p /etc/systemd/system/weir.service.d &&
+            printf '[Service]\\nReadWritePaths={BUCKET}\\n' >/etc/systemd/system/weir.service.d/bucket.conf && systemctl daemon-reload""")
+
+
+def registry_of(machines):
+    return Registry(f"http://{machines[0].name}:8081", source="")
+
+
+def verify_a_new_point(machines):
+    def points():
+        return set(machines[0].sh(f"ls {BUCKET}/*/receipts", code=None).split())
+    before = points()
+    until("the cluster writes a restore point", lambda: points() - before)
+    machines[0].sh("weir backup verify")
+
+
+def set_balancer(machines, mode):
+    machines.weir("configs", "--alter", "--broker-defaults", "--add-config", f"balancer.mode={mode}")
+
+
+def use(machines):
+    """Uses what needs no new feature level, and then prepares for going back as the changelog says."""
+    assert registry_of(machines).register("names-value", SCHEMA) == 1
+    clients.create_topic(machines, "names", config={"confluent.value.schema.validation": "true"}, assignment=[[1, 2, 3]] * 3)
+    verify_a_new_point(machines)
+    assert json.loads(machines.weir("status", "--json", code=None))["balancer"]["mode"] == "off"
+    machines.weir("configs", "--alter", "--broker-defaults", "--add-config", "balancer.interval.ms=1000")
+    set_balancer(machines, "on")
+    until("the balancer has spread the leaders", lambda: {p.leader for p in clients.partitions(machines, "names").values()} == {1, 2, 3})
+    set_balancer(machines, "off")
+
+
+def check_kept(machines):
+    assert registry_of(machines).get("/subjects/names-value/versions/1")[1]["schema"] == SCHEMA["schema"]
+    assert "confluent.value.schema.validation=true" in machines.weir("configs", "--describe", "--topic", "names")
+    verify_a_new_point(machines)
+
+
+def raise_levels_and_use(machines):
+    machines.weir(*ALLOW_TIERING.split())
+    clients.create_topic(machines, "history", replicas=3, config=TIERED)
+    for value in "ab":
+        machines.weir("produce", "--topic", "history", input=f"{value}\n")
+    until("only the bucket has the first record",
+          lambda: machines.weir("get-offsets", "--topic", "history", "--time", "earliest-local").strip() != "history:0:0")
+    assert machines.weir("consume", "--topic", "history", "--from-beginning", "--max-messages", 2) == "a\nb\n"

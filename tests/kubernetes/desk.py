@@ -16,6 +16,8 @@ TOPIC, PARTITIONS = "orders", 12  # as the manual declares it
 LIMIT = 900  # seconds for a command or an event
 # The harness would retry sooner than librdkafka does.
 DEFAULT_TIMES = {"reconnect.backoff.ms": 100, "reconnect.backoff.max.ms": 10000, "retry.backoff.ms": 100, "linger.ms": 5}
+# Without this, each request of librdkafka 2.0 over TLS takes 40 ms. With one in flight, records then queue for a second or two.
+NO_NAGLE = {"socket.nagle.disable": True}
 
 
 def as_billing(bootstrap):
@@ -29,7 +31,7 @@ class Orders(Load):
     """Writes to all partitions, and goes on while one of them stalls."""
 
     def __init__(self, brokers, name, pause=0.01):
-        super().__init__(brokers, TOPIC, name, settings=DEFAULT_TIMES, pause=pause, in_flight=50000)
+        super().__init__(brokers, TOPIC, name, settings={**DEFAULT_TIMES, **NO_NAGLE}, pause=pause, in_flight=50000)
         self._waits, self._judged = {}, 0
 
     def record(self, number):

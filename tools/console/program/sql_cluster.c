@@ -40,7 +40,6 @@ struct sql_cluster *sql_cluster_open(struct console *console)
     sql_conf_set(console->conf, "transactional.id", NULL);
     sql_conf_set(console->conf, "isolation.level", "read_committed"); /* also for ListOffsets */
     sql_conf_set(console->conf, "allow.auto.create.topics", "false");
-    sql_conf_set(console->conf, "socket.nagle.disable", "true");
     sql_conf_set(console->conf, "reconnect.backoff.ms", "20");
     sql_conf_set(console->conf, "reconnect.backoff.max.ms", "1000");
     c->conf = rd_kafka_conf_dup(console->conf);

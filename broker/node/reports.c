@@ -90,3 +90,8 @@ void report_set_aside(struct node *node, const char *dir, struct slice partition
     report_problem(node, (struct health_report){.about = ABOUT_SET_ASIDE,
                                                 .set_aside = {dir, heap_str(node->heap, partitions)}});
 }
+
+void report_await_health(struct node *node, enum err *result, struct msg *call)
+{
+    report_problem(node, (struct health_report){.about = ABOUT_WAIT, .wait = {call, result}});
+}

@@ -125,15 +125,23 @@ struct set_aside_report {
 };
 void report_set_aside(struct node *node, const char *dir, struct slice partitions);
 
+struct health_wait {
+    struct msg *call;
+    enum err *result;
+};
+/* Returns `call` when the controller has all that this loop has reported so far, or with E_REPLICA_NOT_AVAILABLE when this broker stops. */
+void report_await_health(struct node *node, enum err *result, struct msg *call);
+
 /* The message of these functions. The receiver frees it. */
 struct health_report {
     struct report report;
-    enum { ABOUT_DIRECTORY, ABOUT_LEADER, ABOUT_REPLICA, ABOUT_OFFLINE, ABOUT_SET_ASIDE } about;
+    enum { ABOUT_DIRECTORY, ABOUT_LEADER, ABOUT_REPLICA, ABOUT_OFFLINE, ABOUT_SET_ASIDE, ABOUT_WAIT } about;
     union {
         struct directory_health directory;
         struct leader_health leader;
         struct damage_report replica;
         struct offline_report offline;
         struct set_aside_report set_aside;
+        struct health_wait wait;
     };
 };

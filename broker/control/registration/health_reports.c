@@ -1,4 +1,5 @@
 #include "broker/control/registration/health_reports.h"
+#include "base/call.h"
 #include "base/trace.h"
 #include "base/vector.h"
 #include "metadata/broker_health.h"
@@ -19,9 +20,40 @@ struct health_reports {
     struct map damaged;    /* partition id → struct damage_report, oldest first */
     struct map unverified; /* likewise */
     struct map offline;    /* partition_id → struct offline_report */
+    VECTOR(struct health_wait) waits;
+    int n_waits_sent; /* the first ones, which are older than the last heartbeat */
+    bool is_stopped;
     void (*changed)(void *arg);
     void *arg;
 };
+
+/* ---- waiting for the controller ---- */
+
+static void end_waits(struct health_reports *a, int n, enum err result)
+{
+    for (; n > 0; n--) {
+        *a->waits.v[0].result = result;
+        loop_return(a->waits.v[0].call);
+        vector_remove(&a->waits, 0, 1);
+    }
+    a->n_waits_sent = 0;
+}
+
+void health_reports_on_heartbeat_sent(struct health_reports *a)
+{
+    a->n_waits_sent = a->waits.n;
+}
+
+void health_reports_on_heartbeat_accepted(struct health_reports *a)
+{
+    end_waits(a, a->n_waits_sent, E_OK);
+}
+
+void health_reports_stop(struct health_reports *a)
+{
+    a->is_stopped = true;
+    end_waits(a, a->waits.n, E_REPLICA_NOT_AVAILABLE);
+}
 
 /* ---- receiving ---- */
 
@@ -130,6 +162,11 @@ static void report_receive(struct msg *msg)
     case ABOUT_SET_ASIDE:
         note_set_aside(a, &r->set_aside);
         is_urgent = false;
+        break;
+    case ABOUT_WAIT:
+        *vector_add(a->heap, &a->waits) = r->wait;
+        if (a->is_stopped)
+            health_reports_stop(a);
         break;
     }
     heap_free(a->heap, r);
@@ -275,5 +312,6 @@ void health_reports_drop(struct health_reports *a)
     map_drop(&a->unverified);
     vector_drop(a->heap, &a->directories);
     vector_drop(a->heap, &a->leaders);
+    vector_drop(a->heap, &a->waits);
     heap_free(a->heap, a);
 }

@@ -17,6 +17,10 @@ bool health_reports_any(const struct health_reports *a);
  * the later ones are named when earlier ones are repaired. */
 void health_reports_fill(const struct health_reports *a, struct arena *arena,
                          struct BrokerHeartbeatRequest *out);
+/* For report_await_health(). There is one heartbeat at a time. */
+void health_reports_on_heartbeat_sent(struct health_reports *a);
+void health_reports_on_heartbeat_accepted(struct health_reports *a);
+void health_reports_stop(struct health_reports *a);
 
 /* A copy for the operator's tools, which may go to another loop. */
 struct health_summary {

@@ -104,10 +104,12 @@ static void heartbeat_done(struct control_call *c)
 {
     struct registration *r = c->arg;
 
-    if (call_error(c, r->heartbeat_response.error_code))
+    if (call_error(c, r->heartbeat_response.error_code)) {
         log_reports_repeat(r->node->log_reports);
-    else
+    } else {
+        health_reports_on_heartbeat_accepted(r->node->health);
         r->node->state_memory.metadata_max = (size_t)r->heartbeat_response.metadata_max_bytes;
+    }
     handle_session_event(
         r, (struct broker_session_event){.type = SESSION_HEARTBEAT_RESPONSE,
                                          .err = call_error(c, r->heartbeat_response.error_code),
@@ -128,6 +130,7 @@ static void send_heartbeat(struct registration *r, bool want_shut_down)
     r->heartbeat_send.current_metadata_offset = r->session.offset;
     r->heartbeat_send.want_shut_down = want_shut_down;
     health_reports_fill(r->node->health, &r->arena, &r->heartbeat_send);
+    health_reports_on_heartbeat_sent(r->node->health);
     log_reports_fill(r->node->log_reports, r->registration_response.previous_epoch_matches, &r->arena,
                      &r->heartbeat_send);
     r->heartbeat_in = (struct broker_heartbeat){.request = &r->heartbeat_send, .lowest_offset = INT64_MAX};
@@ -376,6 +379,7 @@ void registration_start(struct registration *r, const struct BrokerRegistrationR
 void registration_stop(struct registration *r)
 {
     r->stopped = true;
+    health_reports_stop(r->node->health);
     timer_stop(&r->tick);
     timer_stop(&r->controller_registration.retry);
 }

@@ -287,7 +287,7 @@ static enum err apply_or_start_job(struct partitions *ps, struct partition *p,
 }
 
 /* Keeps invariant 2 of fetcher.h, whatever has left records unsynced: an error, a time as leader, a restart or a new setting. */
-static void start_due_flushes(struct fetch_stream *s)
+static void start_due_jobs(struct fetch_stream *s)
 {
     struct partition *p;
     struct list unchecked;
@@ -298,6 +298,8 @@ static void start_due_flushes(struct fetch_stream *s)
         move_to_end(&s->changed, p);
         if (follower_must_flush(p))
             job_start(s->ps, p, (struct follower_work){.kind = WORK_FLUSH}, NULL);
+        else if (follower_must_report(p))
+            job_start(s->ps, p, (struct follower_work){.kind = WORK_REPORT}, NULL);
     }
 }
 
@@ -629,7 +631,7 @@ static void stream_continue(struct fetch_stream *s)
         take_ready_partitions(s);
     if (s->session_epoch == 0)
         list_take(&s->changed, &s->unchanged);
-    start_due_flushes(s);
+    start_due_jobs(s);
     if (wait_for_jobs(s))
         return;
     release_response(s);

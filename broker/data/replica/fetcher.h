@@ -23,7 +23,7 @@
  * Memory: one response for each stream, within the limit of fetch_memory.h. It may have what was asked for, and one batch. That may exceed
  *         max.message.bytes by a quarter of the node's memory, because the setting may have been lowered since the batch was written.
  * Always: 1. A partition is in one stream at most, and has one job at most. No request names it while the job runs.
- *         2. A fetch offset acknowledges the records before it. So no request names a partition whose flush is due.
+ *         2. A fetch offset acknowledges the records before it. So no request names a partition whose flush or report is due.
  *         3. A response counts for a partition only if it has been in that stream since the request, and its log has the same end.
  *            A new leader epoch takes it out of its stream. */
 #pragma once

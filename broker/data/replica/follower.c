@@ -3,6 +3,7 @@
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/replica/tier/tier.h"
 #include "broker/data/storage/write_back.h"
+#include "broker/node/reports.h"
 #include "broker/peer/channel.h"
 #include "log/clean/purges.h"
 #include "log/damage/suspect.h"
@@ -58,6 +59,13 @@ bool follower_must_flush(const struct partition *p)
 
     return log_flush_due(p->log) ||
            (move_is_joining(p) && end >= p->follower.leader_hw && log_synced(p->log) < end);
+}
+
+/* The controller keeps the old replica if the new one isn't whole. So it must learn of that before this fetch. */
+bool follower_must_report(const struct partition *p)
+{
+    return move_is_joining(p) && move_is_balancers_copy(p) && log_end(p->log) >= p->follower.leader_hw &&
+           repair_has_pending_report(p);
 }
 
 bool follower_agrees_with_leader(const struct partition *p)
@@ -387,6 +395,8 @@ void follower_work_start(struct partitions *ps, struct partition *p, struct foll
         write_back_pause(ps->store, work->pause_ms, call);
     else if (work->kind == WORK_STORE_EPOCH)
         followed_epoch_store(ps, p, call);
+    else if (work->kind == WORK_REPORT)
+        report_await_health(ps->owner->node, &work->err, call);
     else
         partition_truncate(ps, p, &work->step, &work->err, call);
 }
@@ -395,6 +405,11 @@ enum err follower_work_end(struct partitions *ps, struct partition *p, const str
 {
     if (work->kind == WORK_ASK_START) {
         p->follower.asked_start = work->err ? -1 : work->start;
+        return work->err;
+    }
+    if (work->kind == WORK_REPORT) {
+        if (!work->err)
+            repair_on_report_delivered(p);
         return work->err;
     }
     if (work->kind == WORK_TRUNCATE && work->err)

@@ -18,12 +18,13 @@ struct follower_work {
         WORK_FLUSH,
         WORK_PAUSE,
         WORK_STORE_EPOCH,
+        WORK_REPORT,
         WORK_TRUNCATE,
         WORK_ASK_START
     } kind;
     struct follow_step step; /* WORK_TRUNCATE: a truncation or a restart */
     int64_t start;           /* the result of WORK_ASK_START */
-    enum err err;            /* of these two */
+    enum err err;            /* of these two, and of WORK_REPORT */
     int32_t pause_ms;        /* WORK_PAUSE: the disk is behind (storage/back_pressure.h) */
     /* The response's records aren't appended yet. After the work, apply the response again or fetch them again. */
     bool precedes_append;
@@ -47,4 +48,5 @@ void follower_work_start(struct partitions *ps, struct partition *p, struct foll
                          struct channel *to_leader, struct msg *call);
 /* Call it when `call` has returned, if the partition is still there and has the same leader epoch. Returns the work's result. */
 enum err follower_work_end(struct partitions *ps, struct partition *p, const struct follower_work *work);
-bool follower_must_flush(const struct partition *p); /* before its next fetch */
+bool follower_must_flush(const struct partition *p);  /* before its next fetch */
+bool follower_must_report(const struct partition *p); /* likewise */

@@ -97,6 +97,9 @@ void repair_check(struct partitions *ps, struct partition *p, bool has_grown);
 void repair_retry(struct partitions *ps, struct partition *p); /* its metadata has changed */
 /* The leader has sent a batch with a wrong CRC. It checks the batch, and so finds its damage. */
 void repair_alert_leader(struct partitions *ps, struct partition *p);
+/* True if the replica has reported a problem, which may not have reached the controller yet. */
+bool repair_has_pending_report(const struct partition *p);
+void repair_on_report_delivered(struct partition *p);
 void repair_forget(struct partitions *ps, struct partition *p); /* before the partition is freed */
 void repairer_stop(struct repairer *rr, struct msg *call);
 void repairer_drop(struct repairer *rr);

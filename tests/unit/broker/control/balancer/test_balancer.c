@@ -113,6 +113,72 @@ TEST(balancer, a_copy_is_on_disk_when_its_move_ends)
     three_nodes_drop(&w.nodes);
 }
 
+static bool has_copied_all(void *arg)
+{
+    return three_nodes_replica_size(arg, 2, 0) == three_nodes_replica_size(arg, 0, 0);
+}
+
+static void cut_target_from_voters(struct world *w, int64_t ms)
+{
+    sim_partition_port(w->nodes.sim, 3, N, WEIR_NODE_CONTROL_PORT);
+    three_nodes_run(&w->nodes, ms);
+    sim_partition_port(w->nodes.sim, 3, N, 0);
+    three_nodes_run(&w->nodes, 10000);
+}
+
+/* Broker 3 will get suspect batches in a single fetch. They stay suspect while broker 2 can't be asked. */
+static void prepare_suspect_copy(struct world *w)
+{
+    /* After its first batch, the copy waits for all windows. */
+    const char *sets[] = {"balancer.interval.ms=500", "balancer.mode=on", "replication.quota.window.num=99"};
+
+    three_nodes_init_with(&w->nodes, 1, sets, 3);
+    w->topic = three_nodes_topic(&w->nodes, 1, 2, SETTING_MIN_ISR, "1");
+    three_nodes_set(&w->nodes, "retention.ms", "-1");
+    produce(w, 3);
+    CHECK_EQ(set_for(w, "", "balancer.bytes.per.second", "1"), 0);
+    begin_to_empty(w, "1");
+    sim_partition_port(w->nodes.sim, 2, N, WEIR_NODE_PORT);
+    three_nodes_run(&w->nodes, 10000);
+    produce(w, 1);
+    weir_node_crash(w->nodes.v[0], SIM_PROCESS);
+    weir_node_start(w->nodes.v[0]);
+    three_nodes_run(&w->nodes, 5000);
+    three_nodes_dial(&w->nodes);
+    if (three_nodes_leader(&w->nodes) == 2)
+        cut_target_from_voters(w, 3000);
+    CHECK(!has_copied_all(&w->nodes));
+    CHECK_EQ(set_for(w, "", "balancer.bytes.per.second", "9223372036854775807"), 0);
+}
+
+/* A copy becomes suspect with its last fetch, and the heartbeat that says so is late. The old replica stays until the copy is confirmed. */
+TEST(balancer, a_late_report_does_not_cost_the_old_replica)
+{
+    struct world w;
+
+    prepare_suspect_copy(&w);
+    CHECK(sim_run(w.nodes.sim, has_copied_all, &w.nodes, 20 * NS_PER_S));
+    cut_target_from_voters(&w, 300);
+    CHECK(is_moving(&w));
+    CHECK(ids_has(partition_isr(image_partition(image_topic_by_id(image_of(&w), w.topic), 0)), 3));
+    sim_partition_port(w.nodes.sim, 2, N, 0);
+    CHECK(sim_run(w.nodes.sim, has_moved, &w, 60 * NS_PER_S));
+    three_nodes_drop(&w.nodes);
+}
+
+/* A broker stops although its copy waits for a controller that it can't reach. */
+TEST(balancer, a_late_report_does_not_hold_up_a_stop)
+{
+    struct world w;
+
+    prepare_suspect_copy(&w);
+    CHECK(sim_run(w.nodes.sim, has_copied_all, &w.nodes, 20 * NS_PER_S));
+    sim_partition_port(w.nodes.sim, 3, N, WEIR_NODE_CONTROL_PORT);
+    three_nodes_stop(&w.nodes, 2);
+    CHECK(is_moving(&w));
+    three_nodes_drop(&w.nodes);
+}
+
 /* A topic with fewer replicas than min.insync.replicas takes writes with acks=all during its throttled move, and they arrive. */
 TEST(balancer, a_single_replica_takes_writes_while_it_moves)
 {

@@ -7,10 +7,11 @@
  *         2. sizes are limited, so that eight times their sum doesn't overflow
  *         3. no move counts on space that another move has yet to free */
 #pragma once
+#include "base/crowded_disk.h"
 #include "cluster/balance.h"
 
 /* How full a move may make a disk, in percent. The gaps keep one goal from undoing the work of another. */
-enum fill_limit { FILL_TO_SHARE = 75, FILL_TO_MEND = 80, FILL_TO_EMPTY = 90 };
+enum fill_limit { FILL_TO_SHARE = 75, FILL_TO_MEND = CROWDED_DISK_PERCENT, FILL_TO_EMPTY = 90 };
 
 /* A file system. It may have several log directories, also of several brokers. */
 struct disk {

@@ -1,4 +1,5 @@
 #include "log/dir/removals.h"
+#include "base/crowded_disk.h"
 #include "base/whole_file.h"
 #include "log/log_internal.h"
 
@@ -31,13 +32,13 @@ static void removal_free(struct heap *heap, struct removal *r)
 
 /* ---- scheduling ---- */
 
-/* A whole log doesn't wait on a disk of which less than a fifth is free. The balancer relieves such a disk until it sees the space. */
 static int64_t removal_time_ms(const struct log *log, int64_t now_ms, bool is_whole)
 {
     int64_t keep_free = log->env->config.keep_free, bytes_free, all;
 
-    if (log->dir->full || (keep_free > 0 && !path_space(log->env->io, log->dir->path, &bytes_free, &all) &&
-                           (bytes_free < 2 * keep_free || (is_whole && bytes_free < all / 5))))
+    if (log->dir->full ||
+        (keep_free > 0 && !path_space(log->env->io, log->dir->path, &bytes_free, &all) &&
+         (bytes_free < 2 * keep_free || (is_whole && all - bytes_free > all / 100 * CROWDED_DISK_PERCENT))))
         return now_ms;
     return now_ms + log->config->file_delete_delay_ms;
 }

@@ -1,5 +1,6 @@
 #include "metadata/balancing.h"
 #include "base/text.h"
+#include "metadata/election/witnesses.h"
 #include <stdio.h>
 
 #define VERSION_WORD "v1"
@@ -88,6 +89,15 @@ bool own_move_is_running(const struct image *image, const struct own_move *m)
     partition_record(t, p, &r);
     return ids_equal(r.partition.removing, (struct ids){&m->from, 1}) &&
            ids_equal(r.partition.adding, (struct ids){&m->to, 1});
+}
+
+bool own_move_is_copying(const struct image *image, const struct own_move *m)
+{
+    const struct image_topic *t = image_topic_by_id(image, m->topic);
+    struct meta_record r;
+
+    partition_record(t, image_partition(t, m->index), &r);
+    return r.partition.leader >= 0 && !is_witness_of(&r.partition, m->to);
 }
 
 /* It decodes only one entry, because an operator may be moving thousands of partitions. */

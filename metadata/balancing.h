@@ -35,6 +35,8 @@ struct slice own_moves_text(const struct image *image);                 /* empty
 struct own_moves own_moves_decode(struct arena *a, struct slice text);  /* at most OWN_MOVES_MAX */
 struct slice own_moves_encode(struct arena *a, struct own_moves moves); /* null if there are none */
 bool own_move_is_running(const struct image *image, const struct own_move *m); /* invariant 2 */
+/* False for a running move that only waits: its partition has no leader, or its new replica has every committed record. */
+bool own_move_is_copying(const struct image *image, const struct own_move *m);
 /* True if p's reassignment has an entry. */
 bool own_move_find(const struct image *image, const struct record_partition *p);
 
@@ -54,6 +56,7 @@ struct balancing_step {
 
 struct balancing {
     VECTOR(struct balancing_step) steps; /* at most BALANCING_STEPS_MAX */
+    int copies_max;                      /* no move begins while so many copy */
     int32_t retired; /* this broker is unregistered if it is leaving, fenced and empty; -1: none */
 };
 

@@ -74,8 +74,18 @@ static void cancel_move(struct changer *c, struct change *ch, struct own_moves *
     }
 }
 
-static void take_step(struct changer *c, const struct balancing_step *step, struct own_moves *running,
-                      struct balancing_done *done)
+/* A move may have resumed since the plan. */
+static bool has_free_place(const struct image *tip, const struct own_moves *running, int copies_max)
+{
+    int copies = running->n;
+
+    for (int i = 0; i < running->n && copies >= copies_max; i++)
+        copies -= !own_move_is_copying(tip, &running->v[i]);
+    return copies < copies_max && running->n < OWN_MOVES_MAX;
+}
+
+static void take_step(struct changer *c, const struct balancing_step *step, int copies_max,
+                      struct own_moves *running, struct balancing_done *done)
 {
     struct own_move m = step->move;
     struct change ch;
@@ -86,7 +96,7 @@ static void take_step(struct changer *c, const struct balancing_step *step, stru
         cancel_move(c, &ch, running, done);
         return;
     }
-    if (!is_still_safe(c, &ch, m.to) || (m.to != NOBODY && running->n == OWN_MOVES_MAX))
+    if (!is_still_safe(c, &ch, m.to) || (m.to != NOBODY && !has_free_place(c->tip, running, copies_max)))
         return;
     reassignment_start(c, &ch, step->replicas, m.to == NOBODY ? ELECT_PREFERRED : ELECT_ONLINE);
     if (m.to == NOBODY) {
@@ -124,7 +134,7 @@ static void change_partitions(const struct image *tip, const struct balancing *r
         else
             elect_if_finished(&c, &listed.v[i], done);
     for (int i = 0; i < round->steps.n; i++)
-        take_step(&c, &round->steps.v[i], &running, done);
+        take_step(&c, &round->steps.v[i], round->copies_max, &running, done);
     changer_end(&c);
     own_moves_emit(tip, running, o);
     for (int i = 1; i < o->records.n; i++) /* invariant 1 */

@@ -12,7 +12,8 @@ struct planning {
     struct view view;
     VECTOR(struct slice) pinned;
     VECTOR(int32_t) leaving, gone, unsettled;
-    struct own_moves stalled; /* their targets are down */
+    int n_copies;             /* own_move_is_copying() */
+    struct own_moves stalled; /* those of them whose targets are down */
     struct own_moves patient; /* the others that aren't urgent, and empty no broker */
     struct round_plan plan;
 };
@@ -218,6 +219,7 @@ static void review_move(struct planning *x, const struct own_move *m)
 {
     const struct view_partition *p = find_partition(x, m->topic, m->index);
     const struct view_replica *copy = view_replica(p, m->to);
+    const bool is_copying = own_move_is_copying(x->in->image, m);
     const int32_t missed = find_missed_broker(x, m, p);
     struct balancer_state *s = &x->plan.state;
     struct balancer_move *shown = vector_add(x->result, &s->moves);
@@ -231,11 +233,12 @@ static void review_move(struct planning *x, const struct own_move *m)
         s->obstacle = arena_printf(x->result, "the move of %.*s-%d can't end without broker %d: start it%s",
                                    SLICE_ARG(p->topic), p->id, missed,
                                    p->leader == NOBODY ? "" : ", or reassign the partition");
-    if (must_cancel(x, m, p))
+    x->n_copies += is_copying;
+    if (p->leader != NOBODY && must_cancel(x, m, p))
         add_step(x, m, (struct ids){0});
-    else if (!broker_is_unfenced(x->in->image, m->to))
+    else if (is_copying && !broker_is_unfenced(x->in->image, m->to))
         *vector_add(x->work, &x->stalled) = *m;
-    else if (!is_urgent(m) && !is_given_up(x, m->from) && !ids_has(IDS(x->leaving), m->from))
+    else if (is_copying && !is_urgent(m) && !is_given_up(x, m->from) && !ids_has(IDS(x->leaving), m->from))
         *vector_add(x->work, &x->patient) = *m;
 }
 
@@ -269,6 +272,14 @@ static void free_places(struct planning *x, struct own_moves moves, int wanted)
         add_step(x, &moves.v[i], (struct ids){0});
 }
 
+/* Invariant 6. */
+static int count_free_places(const struct planning *x)
+{
+    const int places = x->in->moves_max - x->n_copies, entries = OWN_MOVES_MAX - x->plan.state.moves.n;
+
+    return places < 0 ? 0 : places < entries ? places : entries;
+}
+
 static void plan_steps(struct planning *x)
 {
     struct balancer_state *s = &x->plan.state;
@@ -278,8 +289,7 @@ static void plan_steps(struct planning *x)
                                      .unsettled = IDS(x->unsettled),
                                      .pinned = {x->pinned.v, x->pinned.n},
                                      .leader_rack = x->in->leader_rack,
-                                     .copies_max =
-                                         x->in->moves_max > s->moves.n ? x->in->moves_max - s->moves.n : 0,
+                                     .copies_max = count_free_places(x),
                                      .is_under_way = x->plan.is_under_way};
     const struct balance_round next = balance_next(x->work, &in);
 
@@ -301,7 +311,8 @@ struct round_plan round_plan(struct arena *a, const struct round_input *in)
     struct planning x = {.in = in,
                          .result = a,
                          .work = &work,
-                         .plan = {.decision.retired = -1, .state = {.mode = in->mode, .has_plan = true}}};
+                         .plan = {.decision = {.copies_max = in->moves_max, .retired = -1},
+                                  .state = {.mode = in->mode, .has_plan = true}}};
 
     arena_init(&work, a->heap, SIZE_MAX);
     build_view(&x);

@@ -9,7 +9,8 @@
  *         3. No step begins while a broker runs that wouldn't throttle it.
  *         4. If moves_max holds up a step, a move whose target is down is cancelled for it. If the step empties a broker, so is a move
  *            that isn't urgent.
- *         5. Tiered topics are pinned while a broker can't use the bucket. As their leader, it couldn't serve their older records. */
+ *         5. Tiered topics are pinned while a broker can't use the bucket. As their leader, it couldn't serve their older records.
+ *         6. Only moves that copy count for moves_max. So those that can't end hold up no others, until OWN_MOVES_MAX are listed. */
 #pragma once
 #include "broker/control/balancer/state.h"
 #include "broker/control/balancer/watch.h"

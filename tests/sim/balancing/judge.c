@@ -1,6 +1,7 @@
 /* The demands on each step of the balancer: see judge.h. */
 #include "judge.h"
 #include "decisions.h"
+#include "metadata/election/witnesses.h"
 
 /* A round works on what the brokers have reported a moment ago. */
 static const int64_t NOTICE_NS = 1000000000;
@@ -107,6 +108,22 @@ static void check_pauses(const struct judge *j, const struct step *s)
 
 /* ---- the begin of a step ---- */
 
+/* Nothing is copied without a leader, or to a replica that has every committed record. */
+static int count_copies(const struct judge *j)
+{
+    int n = 0;
+
+    for (int i = 0; i < j->moves.n; i++) {
+        const struct move *m = &j->moves.v[i];
+
+        if (m->is_over || m->by != BY_BALANCER)
+            continue;
+        const struct placed p = balancing_partition(image_topic_by_id(j->w->image, m->topic), m->index);
+        n += p.state.leader > 0 && !is_witness_of(&p.state, m->node[RECEIVER]);
+    }
+    return n;
+}
+
 static void check_step(struct judge *j, const struct step *s)
 {
     const struct world *w = j->w;
@@ -129,7 +146,7 @@ static void check_step(struct judge *j, const struct step *s)
         return;
     }
     DEMAND(s, is_serving(j, s->to) && !judge_is_leaving(j, s->to), "the new broker is down, or is to leave");
-    DEMAND(s, judge_count_moves(j) < w->max_moves, "%d moves are under way already", w->max_moves);
+    DEMAND(s, count_copies(j) < w->max_moves, "%d moves copy already", w->max_moves);
     tally_add(TALLY_balancing_moves_off_leaving_brokers, judge_is_leaving(j, s->from));
     tally_add(TALLY_balancing_moves_off_gone_brokers, must_go && !judge_is_leaving(j, s->from));
     tally_add(TALLY_balancing_moves_off_full_disks, s->from == w->crowded);

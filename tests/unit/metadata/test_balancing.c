@@ -34,7 +34,8 @@ static struct balancing_done decide(struct cluster *c, struct balancing in)
 
 static struct balancing_done take(struct cluster *c, struct balancing_step step)
 {
-    return decide(c, (struct balancing){.steps = {.v = &step, .n = 1}, .retired = -1});
+    return decide(
+        c, (struct balancing){.steps = {.v = &step, .n = 1}, .copies_max = OWN_MOVES_MAX, .retired = -1});
 }
 
 static void start_moving(struct cluster *c)
@@ -297,7 +298,7 @@ enum { BROKERS = 50, TOPICS = 10, PARTITIONS = 5000, TURN_MAX_MS = 20 };
 /* The largest round moves partitions to broker 51, and unregisters an empty broker. Returns the processor time of its longest turn. */
 static clock_t time_largest_round(struct ctl_world *w, int round)
 {
-    struct balancing in = {.retired = BROKERS + 2 + round};
+    struct balancing in = {.copies_max = OWN_MOVES_MAX, .retired = BROKERS + 2 + round};
     struct balancing_done done = {0};
     struct ctl_call call;
     clock_t longest = 0;

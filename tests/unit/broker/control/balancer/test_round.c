@@ -174,21 +174,61 @@ static void start_empty(struct cluster *c)
 
 static const int FACTORS[] = {1, 2};
 
-/* The last replica of t dies while the first one moves. The operator hears of that move. */
+/* The last replica of t dies while the first one moves. */
+static void start_endless_move(struct cluster *c, int factor)
+{
+    start_empty(c);
+    cluster_place(c, "t", factor, (int32_t[]){1, 2});
+    cluster_set(c, CONFIG_TOPIC, "t", SETTING_MIN_ISR, "2");
+    cluster_set(c, CONFIG_BROKER, "", SETTING_BALANCER_LEAVING, "1");
+    const int32_t to = run_round(c, 0).state.moves.v[0].to;
+    CHECK(cluster_fence(c, factor));
+    if (factor == 2)
+        CHECK_OK(cluster_propose(c, arena_printf(&c->w.arena, "1%d", to)));
+}
+
+/* The operator hears of a move that can't end. */
 TEST_EACH(balancer_round, a_move_that_cannot_end_is_an_obstacle, FACTORS)
 {
     struct cluster c;
 
-    start_empty(&c);
-    cluster_place(&c, "t", *row, (int32_t[]){1, 2});
-    cluster_set(&c, CONFIG_TOPIC, "t", SETTING_MIN_ISR, "2");
-    cluster_set(&c, CONFIG_BROKER, "", SETTING_BALANCER_LEAVING, "1");
-    const int32_t to = run_round(&c, 0).state.moves.v[0].to;
-    CHECK(cluster_fence(&c, *row));
-    if (*row == 2)
-        CHECK_OK(cluster_propose(&c, arena_printf(&c.w.arena, "1%d", to)));
+    start_endless_move(&c, *row);
     const char *obstacle = run_round(&c, *row).state.obstacle;
     CHECK(obstacle && strstr(obstacle, "t-0 can't end"));
+    cluster_stop(&c);
+}
+
+/* A move that can't end doesn't keep the dead broker's other replicas from being replaced. */
+TEST_EACH(balancer_round, a_move_that_copies_nothing_takes_no_place, FACTORS)
+{
+    struct cluster c;
+
+    start_endless_move(&c, *row);
+    cluster_set(&c, CONFIG_BROKER, "", SETTING_BALANCER_LEAVING, "");
+    cluster_place(&c, "u", 2, (int32_t[]){3, *row});
+    cluster_place(&c, "v", 2, (int32_t[]){3, *row});
+    for (int i = 0; i < 2; i++)
+        CHECK_EQ(run_round(&c, *row).state.moves.n, 2);
+    CHECK_EQ(cluster_part(&c, "u", 0)->adding.n + cluster_part(&c, "v", 0)->adding.n, 1);
+    cluster_stop(&c);
+}
+
+/* A move that resumes between the plan and the decision gets its place back. */
+TEST(balancer_round, a_resumed_move_takes_its_place_again)
+{
+    struct balancing_done done = {0};
+    struct cluster c;
+
+    start_endless_move(&c, 1);
+    cluster_set(&c, CONFIG_BROKER, "", SETTING_BALANCER_LEAVING, "");
+    cluster_place(&c, "u", 2, (int32_t[]){3, 1});
+    struct round_input in = input_of(&c);
+    in.brokers.v[0].phase = PHASE_GONE;
+    const struct round_plan plan = round_plan(&c.w.arena, &in);
+    cluster_join(&c, 1, NULL);
+    CHECK_EQ(cluster_part(&c, "t", 0)->leader, 1);
+    cluster_call(&c, decide_balancing, &plan.decision, &done, 0);
+    CHECK(plan.decision.steps.n == 1 && done.begun.n == 0);
     cluster_stop(&c);
 }
 

@@ -120,6 +120,13 @@ static int64_t tolerated_gap(const struct market *m, enum measure k)
     return gap > least ? gap : least;
 }
 
+/* Among few replicas, chance would excuse a broker that has little more than half of another's. So there is a limit. */
+static bool exceeds_chance(const struct market *m, enum measure k, int64_t gap, double variance)
+{
+    return (double)gap * (double)gap > m->tolerance->chance[k] * variance ||
+           (k == REPLICAS && gap > 2 + m->d->mean[k] / 5);
+}
+
 static struct pair find_giver(const struct market *m, struct candidate *to, enum measure k)
 {
     const struct trader *taker = &m->traders[to->index];
@@ -130,8 +137,7 @@ static struct pair find_giver(const struct market *m, struct candidate *to, enum
         const int64_t gap = m->d->candidates[i].load[k] - to->load[k];
 
         if (gap > widest && taker->searches[k][i].demand != EXHAUSTED &&
-            (double)gap * (double)gap >
-                m->tolerance->chance[k] * (taker->variance[k] + m->traders[i].variance[k])) {
+            exceeds_chance(m, k, gap, taker->variance[k] + m->traders[i].variance[k])) {
             best.from = &m->d->candidates[i];
             best.gap = widest = gap;
         }

@@ -194,6 +194,22 @@ TEST_EACH(balance, new_brokers_get_a_share_of_each_topic, UNITS)
     world_drop(w);
 }
 
+static const struct {
+    int fewer, more;
+    bool moves;
+} FEW_REPLICAS[] = {{6, 10, true}, {11, 16, true}, {7, 10, false}};
+
+/* Chance doesn't excuse a wide gap between brokers with few replicas. */
+TEST_EACH(balance, few_replicas_are_evened_out_too, FEW_REPLICAS)
+{
+    struct world *w = world_new("--", 1000 * GB);
+
+    add(w, 'a', row->fewer, 0, IDS(0));
+    add(w, 'a', row->more, 0, IDS(1));
+    CHECK_EQ(balance_next(&w->arena, &w->in).steps.n > 0, row->moves);
+    world_drop(w);
+}
+
 /* Racks come before even bytes: the only broker of a rack gets every partition, and the others share the rest. */
 TEST(balance, unequal_racks_are_mended)
 {

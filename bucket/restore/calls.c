@@ -100,6 +100,8 @@ struct refusal restore_refusal_of(enum err err)
 
     for (size_t i = 0; i < sizeof(temporary) / sizeof(*temporary); i++)
         why.is_temporary |= err == temporary[i];
+    if (err == E_UNSUPPORTED_VERSION)
+        why.text = "a broker or controller runs Kafka or an older weir; upgrade all nodes first";
     return why;
 }
 

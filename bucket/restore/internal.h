@@ -23,6 +23,9 @@ struct restored_partition {
     int32_t leader;
     int64_t next;
     bool is_complete;
+    /* For begun_logs.c. */
+    struct batch_view found; /* the header of its last batch below the goal; len 0: none */
+    bool is_foreign;         /* nothing shows that a restore has written that batch */
     /* During a pass of records.c. */
     bool is_due;    /* a request for it is to be sent */
     bool is_behind; /* its log lacks what this pass has left behind */
@@ -104,6 +107,11 @@ static inline int at_most(int n, int max)
 static inline bool has_catalog(const struct restored_partition *p)
 {
     return p->saved.start < p->saved.runs_from;
+}
+
+static inline int64_t goal_end(const struct restored_partition *p)
+{
+    return p->saved.end + (p->last_batch.len > 0);
 }
 
 /* ---- calls.c ---- */
@@ -192,5 +200,9 @@ bool restore_plan_tiers(struct restore *r);
 bool restore_install_tiers(struct restore *r);
 /* To p->runs, if they become local records. */
 bool restore_add_tiered_runs(struct restore *r, struct restored_partition *p);
+/* begun_logs.c */
+bool restore_check_begun_logs(struct restore *r);
 /* records.c */
+void restore_queue_from_start(struct restore *r, struct restored_partition *p,
+                              const struct batch_view *batch);
 bool restore_fill_partitions(struct restore *r);

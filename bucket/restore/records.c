@@ -11,11 +11,6 @@ static const char *partition_name(struct restore *r, const struct restored_parti
     return arena_printf(&r->scratch, "%.*s-%d", TEXT(p->topic->wanted.name), p->saved.index);
 }
 
-static int64_t goal_end(const struct restored_partition *p)
-{
-    return p->saved.end + (p->last_batch.len > 0);
-}
-
 /* ---- a round of requests ---- */
 
 struct leader_request {
@@ -203,7 +198,7 @@ static bool fill_gap(struct restore *r, struct restored_partition *p, int64_t en
 }
 
 /* DeleteRecords may have left the start within a batch. The deleted records stay out of the log, so no crash can show them again. */
-static void queue_from_start(struct restore *r, struct restored_partition *p, const struct batch_view *batch)
+void restore_queue_from_start(struct restore *r, struct restored_partition *p, const struct batch_view *batch)
 {
     const int32_t deleted = (int32_t)(p->saved.start - batch->base_offset);
     struct batch_builder builder;
@@ -242,7 +237,7 @@ static void queue_batch(struct download *d, struct restored_partition *p, struct
     if (p->is_behind || batch->last_offset < p->queued_end || !fill_gap(d->restore, p, batch->base_offset))
         return;
     if (batch->base_offset < p->saved.start)
-        queue_from_start(d->restore, p, batch);
+        restore_queue_from_start(d->restore, p, batch);
     else
         bytes_add(&p->queue, batch->p, batch->len);
     p->queued_end = batch->last_offset + 1;

@@ -111,13 +111,30 @@ static bool read_brokers(struct restore *r)
     return !r->err;
 }
 
+/* A broker that can't restore would let clients into the topics. One that doesn't respond is no reason to wait. */
+static bool check_broker_versions(struct restore *r)
+{
+    const struct RestoreRecordsRequest in = {0};
+    struct client_call call;
+
+    for (int i = 0; i < r->running_brokers.n; i++) {
+        restore_init_call(r, &call, client_node(r->running_brokers.v[i]), API_RestoreRecords, &in);
+        r->o.host.send(r->o.host.arg, &call, 1);
+        if (call.err == E_UNSUPPORTED_VERSION)
+            return restore_fail(r, call.err,
+                                "Broker %d runs Kafka or an older weir; upgrade all nodes first.",
+                                r->running_brokers.v[i]);
+    }
+    return true;
+}
+
 static bool read_cluster(struct restore *r)
 {
     const struct RestoreRecordsResponse *out;
 
     if (r->cluster_id)
         return true;
-    if (!read_progress(r) || !read_brokers(r) ||
+    if (!read_progress(r) || !read_brokers(r) || !check_broker_versions(r) ||
         !(out = restore_ask(r, API_RestoreRecords, &(struct RestoreRecordsRequest){0}, E_OK)))
         return false;
     r->topic_defaults = arena_copy(&r->arena, out->topic_defaults);
@@ -211,6 +228,8 @@ enum err restore_run(struct restore *r)
                  {RESTORE_FILLING, restore_fill_partitions}, {RESTORE_FILLING, restore_apply_access},
                  {RESTORE_FILLING, restore_open_topics}};
 
+    if (!restore_check_begun_logs(r))
+        return r->err;
     for (size_t i = 0; i < sizeof(steps) / sizeof(*steps); i++) {
         r->stalled_since = 0;
         if (!raise_stage(r, steps[i].stage) || (r->stage <= steps[i].stage && !steps[i].run(r)))

@@ -260,6 +260,43 @@ def test_a_killed_restore_continues_with_its_point(start_cluster, bucket):
     assert "unwanted" not in clients.topics(new)
 
 
+def test_a_restore_continues_no_log_that_others_have_written_to(tmp_path, start_cluster, bucket):
+    """Wherever their records end. It does continue after its own batches, also after a first one that has lost deleted records."""
+    def begin(name, batches):
+        topic = dict(Name=name.encode(), NumPartitions=1, ReplicationFactor=1, Configs=[dict(Name=b"retention.ms", Value=b"-1")])
+        created = call(node, "RestoreMetadata", Point=label, Action=1, Topics=[topic])["Topics"][0]
+        partition = dict(TopicId=created["TopicId"], StartOffset=1, EndOffset=100, Records=batches)
+        until("the leader has them", lambda: not messages.errors(call(node, "RestoreRecords", Partitions=[partition])))
+        return f"restore --yes --topic t --as {name}"
+
+    def batch(offset, values):
+        return struct.pack(">q", offset) + wire.batch(b"".join(wire.record(i, b"%d" % n) for i, n in enumerate(values)), count=len(values))[8:]
+
+    cluster = start_cluster(*QUICK, *ALONE, nodes=1)
+    node = cluster.nodes[0]
+    clients.create_topic(cluster, "t", config={"retention.ms": "-1"})
+    with wire.Connection(node.bootstrap) as connection:
+        for first in (0, 3, 6):
+            until("it is written", lambda: wire.produce_error(connection.exchange(wire.produce("t", batch(0, range(first, first + 3)))))[0] == 0)
+    (tmp_path / "start.json").write_text(json.dumps({"partitions": [{"topic": "t", "partition": 0, "offset": 1}], "version": 1}))
+    cluster.weir("delete-records", "--offset-json-file", tmp_path / "start.json")
+    await_point(bucket, cluster)
+    cluster.weir("restore --yes --topic t --as whole")
+    metadata = b"".join(log.read_bytes() for log in node.data.glob("__cluster_metadata-0/*.log"))
+    label = re.search(cluster.id.encode() + rb"/[!-9;-~]+:t", metadata)[0]
+    whole = max(node.data.glob("whole-0/*.log")).read_bytes()
+    trimmed = whole[:12 + struct.unpack_from(">8xi", whole)[0]]
+
+    for name, batches in (("empty", b""), ("trimmed", trimmed), ("full", whole)):
+        cluster.weir(begin(name, batches))
+        assert numbers(cluster, name) == list(range(1, 9))
+    for count in (1, 3, 6, 10):
+        name = f"used{count}"
+        assert f"Others have written to {name}-0" in cluster.weir(begin(name, trimmed + batch(3, [-1] * count)), code=1).stderr
+        cluster.weir(f"configs --alter --topic {name} --delete-config restore.point")
+        assert numbers(cluster, name) == [1, 2] + [-1] * count
+
+
 def test_a_restore_does_no_harm_by_surprise(start_cluster, bucket):
     """It names a consumer that has started too early, records that would expire, and an ACL that would lock out the nodes."""
     old = start_cluster(*QUICK, *ALONE, *ACLS, "log.retention.check.interval.ms=3600000", nodes=1)

@@ -1,4 +1,5 @@
-/* ReadReplica: another broker repairs or verifies its replica. repair/replica_server.h describes the response. */
+/* ReadReplica: another broker repairs or verifies its replica, or `weir restore` checks a log, with LeaderEpoch -1 for any.
+ * repair/replica_server.h describes the response. */
 #include "broker/api/handlers.h"
 #include "broker/data/replica/repair/replica_server.h"
 #include "proto_gen.h"
@@ -26,7 +27,7 @@ void read_replica(struct request *r)
 
     if (!authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME))
         err = E_CLUSTER_AUTHORIZATION_FAILED;
-    else if (in->offset < 0 || in->offset == INT64_MAX || in->max_bytes < 0 || in->leader_epoch < 0)
+    else if (in->offset < 0 || in->offset == INT64_MAX || in->max_bytes < 0 || in->leader_epoch < -1)
         err = E_INVALID_REQUEST;
     else if (!topic || in->partition < 0 || !image_partition(topic, in->partition))
         err = topic ? E_UNKNOWN_TOPIC_OR_PARTITION : E_UNKNOWN_TOPIC_ID;

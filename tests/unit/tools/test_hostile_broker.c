@@ -320,6 +320,8 @@ static void play_along_with_restore(int16_t key, void *response, struct arena *a
             metadata->topics.v[i].point = metadata->point;
     } else if (key == API_RestoreRecords && records->partitions.n > 0) {
         records->partitions.v->is_complete |= records->partitions.v->next_offset == 2;
+    } else if (key == API_ReadReplica) {
+        ((struct ReadReplicaResponse *)response)->log_end_offset = 0;
     }
 }
 

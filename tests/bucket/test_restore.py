@@ -292,7 +292,8 @@ def test_a_restore_continues_no_log_that_others_have_written_to(tmp_path, start_
         assert numbers(cluster, name) == list(range(1, 9))
     for count in (1, 3, 6, 10):
         name = f"used{count}"
-        assert f"Others have written to {name}-0" in cluster.weir(begin(name, trimmed + batch(3, [-1] * count)), code=1).stderr
+        refusal = cluster.weir(begin(name, trimmed + batch(3, [-1] * count)), code=1).stderr
+        assert f"Others have written to {name}-0" in refusal and "same command" not in refusal
         cluster.weir(f"configs --alter --topic {name} --delete-config restore.point")
         assert numbers(cluster, name) == [1, 2] + [-1] * count
 

@@ -306,7 +306,7 @@ static bool check_restore(struct restore_command *c, enum err err)
         screen_progress_end(c->t);
     if (err)
         tool_fail(c->t, "%s%s", restore_why(c->restore),
-                  c->step ? "\nThe same command continues the restore." : "");
+                  c->step && err != E_INVALID_REQUEST ? "\nThe same command continues the restore." : "");
     c->step = NULL;
     return !err;
 }

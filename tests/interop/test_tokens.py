@@ -61,11 +61,13 @@ class Tokens(Script):
         return response
 
     def wait_until_known(self, token, known=True):
-        """Kafka's controller, too, finds a token only some time after it has responded."""
+        """Kafka's controller, too, finds a token only some time after it has responded. Its broker lists a token before it has
+        derived the credentials, but applies a later ACL only after that."""
         self.wait_for("the controller has the change", lambda response: known == (response["errorCode"] != "DELEGATION_TOKEN_NOT_FOUND"),
                       RENEW, 2, {"hmac": token["hmac"]}, connection="eve")
         self.wait_for("the broker has the change", lambda response: known == (token["tokenId"] in str(response)),
                       DESCRIBE, 3, {"owners": None}, connection="admin")
+        self.allow("nobody", MAY_DESCRIBE, ON_TOKEN, f"{token['tokenId']} {known}")
 
     def create(self, user, **body):
         token = self.ask(user, CREATE, **body)

@@ -5,6 +5,7 @@
 
 It starts no test after MINUTES, but lets those that run finish. The results are kept for their commit in build/soak, so the next run
 continues where this one has stopped, also after a kill. A failed test isn't repeated, and PART.failures there has its report.
+If a commit changes only files named test_*.py, their tests run again, and all other results stand.
 A finished part gets a row in tests/releases/soak.md."""
 import collections
 import datetime

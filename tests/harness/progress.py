@@ -1,13 +1,14 @@
 """A plug-in of pytest that lets `make soak` continue where it has stopped. Each result is written as soon as its test has ended."""
 import collections
 import json
+import os
 import time
 from pathlib import Path
 
 import pytest
 
 from harness import ROOT
-from harness.commits import clean_commit
+from harness.commits import changed_test_files, clean_commit
 
 RECORD = ROOT / "tests/releases/soak.md"
 PASSED, FAILED, NOT_REACHED = "passed", "failed", "not reached"
@@ -17,7 +18,7 @@ class Progress:
     """A file with lines of JSON, each of which maps tests to their results. A test that is skipped or interrupted stays NOT_REACHED."""
 
     def __init__(self, path):
-        self.path = Path(path)
+        self.path = Path(path).absolute()
         self.reports = self.path.with_suffix(".failures")  # pytest prints them only at its end, which a kill prevents
 
     def results(self):
@@ -38,9 +39,19 @@ class Progress:
         with self.path.open("ab", buffering=0) as file:  # one write, because the workers of xdist share the file
             file.write(json.dumps(dict.fromkeys(tests, result)).encode() + b"\n")
 
+    def inherit(self, items, commit):
+        """Takes the results of the last run on another commit, good or bad, for the tests that can't tell the two commits apart."""
+        last = max(set(self.path.parents[1].glob(f"*/{self.path.name}")) - {self.path}, key=os.path.getmtime, default=None)
+        if last and (changed := changed_test_files(last.parent.name, commit, ignored=RECORD)) is not None:
+            results = Progress(last).results()
+            for result in PASSED, FAILED:
+                self.add(result, *(item.nodeid for item in items if results.get(item.nodeid) == result and item.path not in changed))
+
     @pytest.hookimpl(trylast=True)
-    def pytest_collection_modifyitems(self, items):
+    def pytest_collection_modifyitems(self, config, items):
         self.add(NOT_REACHED, *(item.nodeid for item in items))
+        if config.option.commit:
+            self.inherit(items, config.option.commit)
         results = self.results()
         items[:] = [item for item in items if results[item.nodeid] == NOT_REACHED]
 

@@ -1,7 +1,10 @@
 """`make soak` continues where it has stopped, and counts only what has run."""
 import sys
+from types import SimpleNamespace
 
-from harness import ROOT
+import pytest
+
+from harness import ROOT, commits, progress
 from harness.process import run
 from harness.progress import FAILED, NOT_REACHED, PASSED, Progress
 
@@ -47,3 +50,25 @@ def test_a_killed_run_continues_and_repeats_no_test(tmp_path):
     results, output = run_tests("-n", "2")
     assert results == [PASSED, FAILED, FAILED, NOT_REACHED, PASSED]
     assert "= 1 passed, 1 skipped in" in output
+
+
+@pytest.mark.parametrize("changed, kept", [("test_a.py", {"test_b.py": FAILED}), ("test_b.py", {"test_a.py": PASSED}),
+                                           ("test_imported.py", {"test_b.py": FAILED}), ("conftest.py", {}), ("product.c", {})])
+def test_a_result_outlives_only_a_change_of_other_tests(tmp_path, monkeypatch, changed, kept):
+    def commit(file, text):
+        (tmp_path / file).write_text(text)
+        commits.git("add", file)
+        commits.git("-c", "user.name=test", "-c", "user.email=test@example.org", "commit", "-m", "a change")
+        directory = tmp_path / commits.git("rev-parse", "HEAD")
+        directory.mkdir()
+        return Progress(directory / "part")
+
+    monkeypatch.setattr(commits, "ROOT", tmp_path)
+    monkeypatch.setattr(progress, "RECORD", "soak.md")
+    commits.git("init")
+    old = commit("test_a.py", "import test_imported\n")
+    old.add(PASSED, "test_a.py")
+    old.add(FAILED, "test_b.py")
+    new = commit(changed, "changed\n")
+    new.inherit([SimpleNamespace(nodeid=name, path=tmp_path / name) for name in old.results()], new.path.parent.name)
+    assert new.results() == kept

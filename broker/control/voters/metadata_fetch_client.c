@@ -7,7 +7,8 @@
  * 1. struct log_fetch belongs to one loop at a time: to net[0] during a fetch, else to the control loop.
  * 2. If the control loop requests an offset again after a response with records, those records were damaged.
  *    Then another voter is asked.
- * 3. The leader is preferred unless it is skipped. When a request to it fails, another voter is asked at once.
+ * 3. The leader is preferred unless it is skipped. When a request to it fails, another voter is asked at once. It is preferred again
+ *    only when a response names it, so failures alone lead through all voters.
  * 4. A voter is skipped if for LEADERLESS_MS it has known no leader and sent no new records. It may be cut off
  *    from the other voters, or removed from the quorum without knowing it.
  * 5. Of Apache Kafka's voters only the leader serves, and only requests that name its epoch. Each refusal has leader and epoch.
@@ -274,11 +275,16 @@ static void fetch_send(struct metadata_fetch_client *f)
     channel_send(f->log_channel, &q->call);
 }
 
+/* A voter may be known twice: as a bootstrap server, and by its id. */
 static void source_skip(struct metadata_fetch_client *f)
 {
+    if (f->sources[f->at].node == f->leader)
+        f->leader = -1;
     f->logged = -1;
     f->leaderless_since = 0;
-    f->sources[f->at].skip_until = loop_now(f->net) + SOURCE_SKIP_MS * NS_PER_MS;
+    for (int i = 0; i < f->n; i++)
+        if (strcmp(f->sources[i].at, f->sources[f->at].at) == 0)
+            f->sources[i].skip_until = loop_now(f->net) + SOURCE_SKIP_MS * NS_PER_MS;
     f->at = (f->at + 1) % f->n;
 }
 
@@ -292,7 +298,8 @@ static void retry_with_next_source(struct metadata_fetch_client *f, enum err why
         s->program = PROGRAM_UNKNOWN;
     if (!redirects && (f->logged == f->at || f->backoff.failures == 0))
         TRACE(f->node->io, metadata_fetch_lost, s->at,
-              why == E_EOF ? "it has closed the connection, as it does while it starts or stops"
+              why == E_EOF || why == E_RESET
+                  ? "it has closed the connection, as it does while it starts or stops"
               : why == E_INCONSISTENT_VOTER_SET
                   ? "it runs Apache Kafka, whose quorum a controller of weir can't join"
                   : err_text(why));

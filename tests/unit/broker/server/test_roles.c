@@ -596,3 +596,33 @@ TEST(roles, a_broker_finds_the_next_leader)
     CHECK(sim_run(w.sim, follows_newer, &w, 10 * INT64_C(1000000000)));
     three_end(&w);
 }
+
+/* The broker knows the leader by its id and as its first bootstrap server. One timeout lasts as long as the other entry is skipped. */
+TEST(roles, a_broker_gets_past_a_vanished_leader_that_it_knows_twice)
+{
+    char servers[128];
+    const char *sets[] = {"process.roles=broker", "listeners=PLAINTEXT://:9092",
+                          "controller.quorum.voters=", servers};
+    struct three_world w;
+
+    three_begin(&w, 10);
+    three_ready(&w);
+    (void)sim_run(w.sim, NULL, NULL, 2 * NS_PER_S);
+    const int leader = three_leader(&w)->id;
+    (void)snprintf(servers, sizeof(servers),
+                   "controller.quorum.bootstrap.servers=10.0.0.%d:9093,10.0.0.%d:9093", leader,
+                   leader % N_THREE + 1);
+    weir_node_drop(w.nodes[N_THREE]);
+    w.nodes[N_THREE] = weir_node_new(w.sim, FOLLOWER, 1, sets, 4);
+    sim_partition(w.sim, FOLLOWER, leader, true); /* only another voter names the leader's address */
+    weir_node_start(w.nodes[N_THREE]);
+    CHECK(sim_run(w.sim, follows_newer, &w, 5 * NS_PER_S));
+    sim_heal(w.sim);
+    three_ready(&w);
+    (void)sim_run(w.sim, NULL, NULL, 3 * NS_PER_S);
+    weir_node_crash(w.nodes[leader - 1], SIM_POWER);
+    CHECK(sim_run(w.sim, follows_newer, &w, 5 * NS_PER_S));
+    weir_node_start(w.nodes[leader - 1]);
+    three_ready(&w);
+    three_end(&w);
+}

@@ -543,6 +543,18 @@ void stream_close(struct stream *s)
     }
 }
 
+void stream_reset(struct stream *s)
+{
+    struct tls_link *l = s->tls;
+
+    if (l && !l->open)
+        pool_cancel(&l->job);
+    if (l)
+        l->closing = l->ended = true;
+    if (!l || !l->closed)
+        sock_reset(&s->sock);
+}
+
 const char *stream_error_text(const struct stream *s)
 {
     return s->tls ? tls_error_text(s->tls->tls) : "";

@@ -50,6 +50,7 @@ void stream_move_in(struct stream *s, struct loop *loop, int ticket, struct stre
 void stream_send(struct stream *s, struct out *out);
 void stream_resume_reading(struct stream *s);
 void stream_close(struct stream *s);
+void stream_reset(struct stream *s);
 
 const char *stream_error_text(const struct stream *s);   /* in ops->closed() after E_TLS: what was wrong */
 enum tls_fault stream_tls_fault(const struct stream *s); /* likewise */

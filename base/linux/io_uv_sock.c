@@ -574,6 +574,16 @@ void sock_close(struct sock *s)
     update_poll_events(c);
 }
 
+void sock_reset(struct sock *s)
+{
+    struct conn *c = conn_of(s);
+    const struct linger at_once = {.l_onoff = 1};
+
+    (void)setsockopt(c->fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once));
+    c->closing = false; /* so it doesn't end gracefully */
+    schedule_conn_close(c, E_CANCELED);
+}
+
 void conns_close_all(struct loop *loop)
 {
     list_each (it, &loop->conns)

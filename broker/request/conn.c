@@ -60,6 +60,11 @@ void conn_close(struct conn *c)
         return;
     c->state = CONN_CLOSING;
     list_remove(&c->wait);
+    /* Kafka ends a new connection in order if it lacks a login. So franz-go would fail its records instead of retrying. */
+    if (c->net->stopping && !c->was_served) {
+        stream_reset(&c->stream);
+        return;
+    }
     stream_close(&c->stream);
     stream_close(&c->stream); /* the second call drops what isn't sent yet */
 }
@@ -313,6 +318,7 @@ static void on_responses_sent(struct out *out, enum err err)
         c->unsent -= q->response_bytes;
         c->n_requests--;
         net->counts.sent_bytes += q->response_bytes;
+        c->was_served |= q->r.handler->key != API_ApiVersions;
         request_count(q);
         request_free(q);
     }

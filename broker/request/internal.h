@@ -204,6 +204,7 @@ struct conn {
     bool placed;                     /* its loop is chosen for good */
     enum conn_state state;
     bool has_started;          /* it has started a request */
+    bool was_served;           /* it has had a response other than ApiVersions */
     bool has_broker_client_id; /* its client id is that of a broker */
     bool was_throttled;        /* a slow disk has throttled its last Produce */
     bool paused;               /* request_pause_connection() */

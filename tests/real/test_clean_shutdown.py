@@ -3,8 +3,9 @@ import signal
 
 import pytest
 
-from harness import clients
+from harness import clients, wire
 from harness.load import PARTITIONS, Load, end_and_check
+from real.messages import frame
 from real.single_records import large_value, produce, read_values
 
 
@@ -56,3 +57,16 @@ def test_a_reboot_causes_a_scan_unless_the_shutdown_was_clean(node):
     node.stop()
     start_after_reboot()
     assert "power failure" not in node.output() and not scan_lines(node)
+
+
+@pytest.mark.asan
+def test_a_stop_resets_a_connection_that_has_only_asked_for_versions(node):
+    """franz-go retries after a reset. If such a connection ends in order, it suspects a missing login and fails its records."""
+    with wire.Connection(node.bootstrap) as young, wire.Connection(node.bootstrap) as used:
+        young.exchange(frame("ApiVersions", 0, {}))
+        used.exchange(frame("Metadata", 1, {}))
+        node.stop()
+        assert used.sock.recv(1) == b""
+        with pytest.raises(ConnectionResetError):
+            young.sock.recv(1)
+    node.start()

@@ -55,6 +55,15 @@ void sock_close(struct sock *sock)
     end_over(e, E_CANCELED);
 }
 
+void sock_reset(struct sock *sock)
+{
+    struct end *e = end_of(sock);
+
+    if (e->state != END_ENDED && e->state != END_DIALLING)
+        reset_send(e->conn, e->side);
+    end_over(e, E_CANCELED);
+}
+
 void net_close_loop(struct loop *loop)
 {
     struct sim *s = loop->io->s;

@@ -3,7 +3,6 @@
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/replica/tier/tier.h"
 #include "broker/data/storage/write_back.h"
-#include "broker/node/reports.h"
 #include "broker/peer/channel.h"
 #include "log/clean/purges.h"
 #include "log/damage/suspect.h"
@@ -396,7 +395,7 @@ void follower_work_start(struct partitions *ps, struct partition *p, struct foll
     else if (work->kind == WORK_STORE_EPOCH)
         followed_epoch_store(ps, p, call);
     else if (work->kind == WORK_REPORT)
-        report_await_health(ps->owner->node, &work->err, call);
+        repair_await_report(ps, p, &work->err, call);
     else
         partition_truncate(ps, p, &work->step, &work->err, call);
 }

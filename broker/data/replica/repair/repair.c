@@ -43,7 +43,7 @@ struct damaged_replica {
     int64_t contested_end; /* of the last comparison */
     enum repair_state state;
     enum replica_damage reported;
-    bool is_report_delivered;
+    enum { REPORT_NEW, REPORT_AWAITED, REPORT_DELIVERED } delivery;
     enum repair_obstacle logged;
 };
 
@@ -322,19 +322,27 @@ static void report(struct damaged_replica *d, enum replica_damage damage)
 {
     if (d->reported != damage && !d->repairer->is_stopping)
         report_replica_damage(d->repairer->ps->owner->node, d->partition->id, damage);
-    d->is_report_delivered &= d->reported == damage;
+    if (d->reported != damage)
+        d->delivery = REPORT_NEW;
     d->reported = damage;
 }
 
 bool repair_has_pending_report(const struct partition *p)
 {
-    return p->damaged && p->damaged->reported != REPLICA_WHOLE && !p->damaged->is_report_delivered;
+    return p->damaged && p->damaged->reported != REPLICA_WHOLE && p->damaged->delivery != REPORT_DELIVERED;
+}
+
+void repair_await_report(struct partitions *ps, struct partition *p, enum err *result, struct msg *call)
+{
+    if (p->damaged)
+        p->damaged->delivery = REPORT_AWAITED;
+    report_await_health(ps->owner->node, result, call);
 }
 
 void repair_on_report_delivered(struct partition *p)
 {
-    if (p->damaged)
-        p->damaged->is_report_delivered = true;
+    if (p->damaged && p->damaged->delivery == REPORT_AWAITED)
+        p->damaged->delivery = REPORT_DELIVERED;
 }
 
 void repair_forget(struct partitions *ps, struct partition *p)

@@ -99,7 +99,8 @@ void repair_retry(struct partitions *ps, struct partition *p); /* its metadata h
 void repair_alert_leader(struct partitions *ps, struct partition *p);
 /* True if the replica has reported a problem, which may not have reached the controller yet. */
 bool repair_has_pending_report(const struct partition *p);
-void repair_on_report_delivered(struct partition *p);
+void repair_await_report(struct partitions *ps, struct partition *p, enum err *result, struct msg *call);
+void repair_on_report_delivered(struct partition *p); /* a report that is newer than the wait stays pending */
 void repair_forget(struct partitions *ps, struct partition *p); /* before the partition is freed */
 void repairer_stop(struct repairer *rr, struct msg *call);
 void repairer_drop(struct repairer *rr);

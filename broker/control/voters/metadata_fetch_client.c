@@ -293,7 +293,10 @@ static void retry_with_next_source(struct metadata_fetch_client *f, enum err why
     struct source *s = &f->sources[f->at];
     bool redirects = s->program == PROGRAM_KAFKA && why == E_NOT_LEADER_OR_FOLLOWER && f->leader >= 0;
 
-    f->timeouts += why == E_TIMEOUT;
+    if (why == E_TIMEOUT) {
+        f->timeouts++;
+        add_sources_from_metadata(f); /* two silent voters are never skipped at the same time */
+    }
     if (why == E_REFUSED)
         s->program = PROGRAM_UNKNOWN;
     if (!redirects && (f->logged == f->at || f->backoff.failures == 0))

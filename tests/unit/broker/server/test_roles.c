@@ -597,23 +597,32 @@ TEST(roles, a_broker_finds_the_next_leader)
     three_end(&w);
 }
 
+/* Starts the controllers, and returns their leader. The broker's bootstrap servers are the voter after it, and perhaps itself before that. */
+static int three_begin_with_bootstrap(struct three_world *w, char servers[static 128], bool lists_leader)
+{
+    const char *sets[] = {"process.roles=broker", "listeners=PLAINTEXT://:9092",
+                          "controller.quorum.voters=", servers};
+    char first[32];
+
+    three_begin(w, 10);
+    three_ready(w);
+    (void)sim_run(w->sim, NULL, NULL, 2 * NS_PER_S);
+    const int leader = three_leader(w)->id;
+    (void)snprintf(first, sizeof(first), "10.0.0.%d:9093,", leader);
+    (void)snprintf(servers, 128, "controller.quorum.bootstrap.servers=%s10.0.0.%d:9093",
+                   lists_leader ? first : "", leader % N_THREE + 1);
+    weir_node_drop(w->nodes[N_THREE]);
+    w->nodes[N_THREE] = weir_node_new(w->sim, FOLLOWER, 1, sets, 4);
+    return leader;
+}
+
 /* The broker knows the leader by its id and as its first bootstrap server. One timeout lasts as long as the other entry is skipped. */
 TEST(roles, a_broker_gets_past_a_vanished_leader_that_it_knows_twice)
 {
     char servers[128];
-    const char *sets[] = {"process.roles=broker", "listeners=PLAINTEXT://:9092",
-                          "controller.quorum.voters=", servers};
     struct three_world w;
+    const int leader = three_begin_with_bootstrap(&w, servers, true);
 
-    three_begin(&w, 10);
-    three_ready(&w);
-    (void)sim_run(w.sim, NULL, NULL, 2 * NS_PER_S);
-    const int leader = three_leader(&w)->id;
-    (void)snprintf(servers, sizeof(servers),
-                   "controller.quorum.bootstrap.servers=10.0.0.%d:9093,10.0.0.%d:9093", leader,
-                   leader % N_THREE + 1);
-    weir_node_drop(w.nodes[N_THREE]);
-    w.nodes[N_THREE] = weir_node_new(w.sim, FOLLOWER, 1, sets, 4);
     sim_partition(w.sim, FOLLOWER, leader, true); /* only another voter names the leader's address */
     weir_node_start(w.nodes[N_THREE]);
     CHECK(sim_run(w.sim, follows_newer, &w, 5 * NS_PER_S));
@@ -622,6 +631,24 @@ TEST(roles, a_broker_gets_past_a_vanished_leader_that_it_knows_twice)
     (void)sim_run(w.sim, NULL, NULL, 3 * NS_PER_S);
     weir_node_crash(w.nodes[leader - 1], SIM_POWER);
     CHECK(sim_run(w.sim, follows_newer, &w, 5 * NS_PER_S));
+    weir_node_start(w.nodes[leader - 1]);
+    three_ready(&w);
+    three_end(&w);
+}
+
+/* If the leader and the only bootstrap server are silent, a broker asks a voter that it knows from the metadata. */
+TEST(roles, a_broker_gets_past_two_silent_voters)
+{
+    char servers[128];
+    struct three_world w;
+    const int leader = three_begin_with_bootstrap(&w, servers, false);
+
+    weir_node_start(w.nodes[N_THREE]);
+    three_ready(&w);
+    sim_partition(w.sim, FOLLOWER, leader % N_THREE + 1, true);
+    weir_node_crash(w.nodes[leader - 1], SIM_POWER);
+    CHECK(sim_run(w.sim, follows_newer, &w, 15 * NS_PER_S));
+    sim_heal(w.sim);
     weir_node_start(w.nodes[leader - 1]);
     three_ready(&w);
     three_end(&w);

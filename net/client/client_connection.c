@@ -519,8 +519,10 @@ static void try_next_address(struct peer *p)
         repeat_if_skipped(p);
     if (c->closing || (list_empty(&p->waiting) && !p->racing)) {
         p->state = PEER_IDLE;
+        if (p->addr < p->n_addrs && !canceled) /* or a silent address would use up the time of every call */
+            p->first_addr = (p->first_addr + p->addr) % p->n_addrs;
     } else if (p->addr < p->n_addrs) {
-        peer_dial(p, &p->addrs[p->addr++]);
+        peer_dial(p, &p->addrs[(p->first_addr + p->addr++) % p->n_addrs]);
         return;
     } else if (!p->resolved) {
         p->state = PEER_LOOKUP;

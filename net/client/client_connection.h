@@ -31,7 +31,8 @@ struct peer {
     struct stream stream;
     struct lookup lookup;
     struct addr addrs[PEER_ADDRS_MAX];
-    int n_addrs, addr;         /* tried in order */
+    int n_addrs, addr;         /* how many there are, and how many this attempt has tried */
+    int first_addr;            /* where an attempt begins */
     struct timer setup;        /* for the connection setup */
     struct timer skip_address; /* limits the wait for an address if another one remains */
     bool has_skipped;          /* that timer has fired in this attempt */

@@ -161,7 +161,9 @@ static const struct {
 
 static void send_again(struct loop *loop, void *arg)
 {
-    send_api_versions_thrice(arg);
+    struct tool *t = arg;
+
+    t->first(t);
 }
 
 /* However many bootstrap servers hang, calls get their response soon if one server responds. */
@@ -198,6 +200,34 @@ TEST(client, skips_a_silent_address_of_a_name)
     net_world_run(w, 1200);
     CHECK_EQ(t.completed, 1);
     CHECK_OK(t.calls[2]->err);
+    tool_stop(&t);
+    net_world_drop(w);
+}
+
+static void send_to_a_name(struct tool *t)
+{
+    t->calls[0] = send_call(t, client_address(SLICE("node3-and-1"), 9092), API_ApiVersions,
+                            default_request(t, API_ApiVersions));
+}
+
+/* If a call expires while one address of a name is silent, the next call begins with the next address. */
+TEST(client, the_next_call_tries_the_next_address)
+{
+    struct net_world *w = net_world_new(3);
+    struct tool t = {.w = w,
+                     .io = sim_node(w->sim, 2),
+                     .bootstrap = "10.0.0.1:9092",
+                     .timeout_ns = NS_PER_S / 2,
+                     .first = send_to_a_name};
+
+    sim_node(w->sim, 3);
+    sim_partition(w->sim, 2, 3, true);
+    CHECK(sim_call(w->sim, t.io, LOOP_NET, tool_begin, &t));
+    net_world_run(w, 600);
+    CHECK_EQ(t.calls[0]->err, E_TIMEOUT);
+    CHECK(sim_call(w->sim, t.io, LOOP_NET, send_again, &t));
+    net_world_run(w, 600);
+    CHECK_OK(t.calls[0]->err);
     tool_stop(&t);
     net_world_drop(w);
 }

@@ -20,6 +20,7 @@ from pathlib import Path
 
 import pytest
 
+from harness import process
 from harness.cluster import Cluster
 from harness.disks import Image
 from harness.load import PARTITIONS
@@ -64,6 +65,8 @@ class World:
         self.network, self.disks, self.survivor = Network(self.cluster), {}, self.cluster.node(1)
         for node in self.cluster.nodes:
             below = stack.enter_context(Image(node.dir / "below", 160))
+            # Otherwise the other nodes' namespaces keep a dead disk mounted, and their processes can't end while `below` is frozen.
+            process.run("mount", "--make-shared", below.path)
             self.disks[node] = Disk(stack.enter_context(Image(below.path / "disk", 96)), below)
             node.data = self.disks[node].top.path / "data"
             use_own_boot_id(node)

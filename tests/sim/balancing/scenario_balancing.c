@@ -112,6 +112,8 @@ static void await_rest(struct run *r, int seconds)
         quiet_ms = flaw ? 0 : quiet_ms + LOOK_MS;
         if (flaw && sim_now(w->s) > deadline) {
             print_placement(w, &r->scratch);
+            if (r->transactions)
+                txn_clients_print_progress(r->transactions);
             SIM_CHECK(false, "the cluster doesn't come to rest: %s", flaw);
         }
     }

@@ -126,9 +126,15 @@ void *caller_request(struct caller *c, int node, int version, const void *in)
     return NULL;
 }
 
+/* Like Kafka's clients, a caller doesn't keep asking a removed broker, which would cost a timeout each time. */
 static int any_node(struct caller *c)
 {
-    return 1 + (int)sim_below(c->s, (uint64_t)c->n);
+    for (;;) {
+        const int node = 1 + (int)sim_below(c->s, (uint64_t)c->n);
+
+        if (!c->absent || !(*c->absent >> node & 1))
+            return node;
+    }
 }
 
 static const struct MetadataResponse *request_metadata(struct caller *c, const char *topic, int version)

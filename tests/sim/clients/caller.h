@@ -22,6 +22,7 @@ struct caller {
     struct fiber *fiber;
     struct wire *wires;       /* by node */
     int n;                    /* nodes 1 .. n */
+    const uint32_t *absent;   /* NULL, or a bit for each node that is no part of the cluster now */
     uint16_t port;            /* 0: 9092 */
     const struct wire *dials; /* run() waits until this connection is open */
     struct wire_request ask;

@@ -301,8 +301,9 @@ static void read_all(struct caller *c)
 
 /* ---- the set of clients ---- */
 
-struct txn_clients *txn_clients_new(struct sim *s, int node, int servers, const struct bad_disks *j)
+struct txn_clients *txn_clients_new(struct sim *s, int node, int servers, struct bad_disks *j)
 {
+    const uint32_t *absent = &bad_disks_view(j)->absent;
     struct txn_clients *t = calloc(1, sizeof(*t));
 
     t->s = s;
@@ -310,15 +311,18 @@ struct txn_clients *txn_clients_new(struct sim *s, int node, int servers, const 
     t->injector = j;
     t->io = sim_node(s, node);
     t->loop = loop_start(t->io, LOOP_NET, "clients");
+    t->reader.absent = absent;
     caller_start(&t->reader, s, t->io, t->loop, servers, read_all);
     for (int i = 0; i < WRITERS; i++) {
         t->writers[i].all = t;
         t->writers[i].who = (uint8_t)i;
+        t->writers[i].caller.absent = absent;
         caller_start(&t->writers[i].caller, s, t->io, t->loop, servers, write_all);
     }
     for (int i = 0; i < COPIERS; i++) {
         t->copiers[i].all = t;
         t->copiers[i].got.v = calloc(ITEMS_MAX, sizeof(*t->copiers[i].got.v));
+        t->copiers[i].caller.absent = absent;
         caller_start(&t->copiers[i].caller, s, t->io, t->loop, servers, copy_all);
     }
     return t;

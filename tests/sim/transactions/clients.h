@@ -21,7 +21,7 @@ struct txn_clients_tally {
     uint64_t committed, aborted, left_open, unknown, fenced, copied, read;
 };
 
-struct txn_clients *txn_clients_new(struct sim *s, int node, int servers, const struct bad_disks *j);
+struct txn_clients *txn_clients_new(struct sim *s, int node, int servers, struct bad_disks *j);
 void txn_clients_set_idle(struct txn_clients *t,
                           bool rest); /* true: writers finish their transaction and begin no other */
 /* True if the writers are idle, and the reader and a copier have reached the end. */

@@ -136,6 +136,7 @@ def test_100000_keys_continue_within_15_seconds_of_each_of_20_kills(node, tmp_pa
 def test_results_are_exact_after_frozen_servers_and_killed_brokers(tmp_path):
     cluster = Cluster(tmp_path, settings=["transaction.state.log.num.partitions=3", "offsets.topic.num.partitions=3"]).start()
     site = Site(cluster, tmp_path, keys=1000, replicas=3)
+    assert not [name for name, topic in site.producer.list_topics(timeout=30).topics.items() if len(topic.partitions[0].replicas) != 3]
     for server, node in zip(site.servers, cluster.nodes):
         server.pause()
         site.click_until_processed()

@@ -1,24 +1,50 @@
 /* The calls of cluster.h that are made of its other calls, and so exist only once. */
 #include "tools/sql/common/cluster.h"
 
-enum { WAIT_MS = 100, SHARED_REPLICAS_MAX = 3 };
+enum { WAIT_MS = 100, NEW_TOPIC_MS = 10000, SHARED_REPLICAS_MAX = 3 };
+
+/* Finds the replicas of the topic `like`, or the most of any topic if that is NULL. Each request may go to another broker, which may not
+ * know a new topic yet. So this waits for `like`: the cluster's default may be a single replica. */
+static bool find_replicas(struct sql_cluster *c, struct heap *heap, const char *like, int32_t *replicas,
+                          struct sql_error *e)
+{
+    const int64_t deadline_ms = sql_cluster_monotonic_ms(c) + NEW_TOPIC_MS;
+
+    *replicas = -1;
+    do {
+        struct sql_topics all;
+        struct arena a;
+
+        arena_init(&a, heap, SIZE_MAX);
+
+        const bool ok = sql_cluster_list_topics(c, &a, &all, e);
+
+        for (int i = 0; ok && i < all.n; i++)
+            if (all.v[i].replicas > *replicas && (!like || strcmp(all.v[i].name, like) == 0))
+                *replicas = all.v[i].replicas;
+        arena_drop(&a);
+        if (!ok || !like || *replicas > 0)
+            return ok;
+        if (!sql_cluster_sleep_until(c, sql_cluster_monotonic_ms(c) + WAIT_MS))
+            return sql_fail_interrupted(e);
+    } while (sql_cluster_monotonic_ms(c) < deadline_ms);
+    sql_fail(e, "there is no topic %s", like);
+    e->retriable = true;
+    return false;
+}
 
 bool sql_cluster_create_own_topic(struct sql_cluster *c, struct arena *a, const char *name, const char *like,
                                   const struct properties *settings, struct sql_error *e)
 {
     struct sql_topic topic = {name, 1, -1};
-    struct sql_topics all;
     int32_t partitions;
 
     if (!sql_cluster_count_partitions(c, name, &partitions, e))
         return false;
     if (partitions > 0)
         return true;
-    if (!sql_cluster_list_topics(c, a, &all, e))
+    if (!find_replicas(c, a->heap, like, &topic.replicas, e))
         return false;
-    for (int i = 0; i < all.n; i++)
-        if (all.v[i].replicas > topic.replicas && (!like || strcmp(all.v[i].name, like) == 0))
-            topic.replicas = all.v[i].replicas;
     if (!like && topic.replicas > SHARED_REPLICAS_MAX)
         topic.replicas = SHARED_REPLICAS_MAX;
     return sql_cluster_create_topic(c, &topic, settings, e);

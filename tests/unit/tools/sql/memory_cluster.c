@@ -183,7 +183,7 @@ bool sql_cluster_list_topics(struct sql_cluster *handle, struct arena *a, struct
     for (int i = 0; i < c->topics.n; i++) {
         const struct memory_topic *t = c->topics.v[i];
 
-        if (!t->is_deleted)
+        if (!t->is_deleted && c->now_ms >= t->listed_from_ms)
             *vector_add(a, out) = (struct sql_topic){t->name, t->partitions.n, t->replicas};
     }
     return memory_call_succeeds(handle, __func__, e);
@@ -214,6 +214,8 @@ bool sql_cluster_create_topic(struct sql_cluster *handle, const struct sql_topic
     struct memory_topic *t = memory_create_topic(c, topic->name, topic->partitions);
 
     t->replicas = topic->replicas < 0 ? 1 : topic->replicas;
+    if (c->listing_delay_ms > 0)
+        t->listed_from_ms = c->now_ms + c->listing_delay_ms;
     for (int i = 0; i < settings->n; i++)
         *vector_add(&c->arena, &t->settings) =
             (struct property){.name = arena_str(&c->arena, SLICE(settings->v[i].name)),

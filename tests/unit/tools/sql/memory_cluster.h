@@ -26,6 +26,7 @@ struct memory_topic {
     struct properties settings;
     VECTOR(struct memory_partition) partitions;
     int64_t records_read;
+    int64_t listed_from_ms; /* 0: always */
     bool is_deleted;
     bool denies_reading, denies_writing;
 };
@@ -43,6 +44,7 @@ struct sql_cluster {
     void *user;
     int64_t calls, failing_call; /* the call with this number fails, too; the first is 1 */
     size_t record_bytes_max;     /* writers refuse larger records */
+    int64_t listing_delay_ms;    /* lists lack a new topic for so long, like those of a broker that lags */
     int64_t records_read, readers_opened;
 
     /* ---- memory_cluster.c's own ---- */

@@ -186,6 +186,34 @@ TEST(sql_statements, topic_of_a_table_is_compacted_and_is_read_as_a_table)
     check_has(w->notices.p, "compacted");
 }
 
+static void keep_waiting(struct sql_cluster *c)
+{
+}
+
+TEST(sql_statements, state_has_the_replicas_of_results_that_a_broker_lists_late)
+{
+    WORLD(w);
+
+    memory_find_topic(w->cluster, "orders")->replicas = 3;
+    RUN(w, STREAM);
+    w->cluster->listing_delay_ms = 300;
+    RUN(w, COUNTS);
+    CHECK_EQ(memory_find_topic(w->cluster, image_of(w)->queries.v[0].definition->state_topic)->replicas, 3);
+}
+
+TEST(sql_statements, query_is_refused_while_its_results_are_not_listed)
+{
+    WORLD(w);
+
+    RUN(w, STREAM);
+    w->cluster->on_idle = keep_waiting;
+    w->cluster->listing_delay_ms = 60000;
+    check_has(sql_world_run(w, COUNTS), "there is no topic C");
+    CHECK_EQ(image_of(w)->queries.n, 0);
+    w->cluster->now_ms += 60000;
+    RUN(w, COUNTS);
+}
+
 TEST(sql_statements, state_outlives_a_replacement_but_not_a_termination)
 {
     WORLD(w);

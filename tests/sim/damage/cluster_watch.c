@@ -36,6 +36,12 @@ static bool has_exposed_partition(const struct image *image)
     return false;
 }
 
+static bool is_leader_witness(const struct image_partition *p)
+{
+    return p->leader > 0 && (partition_isr(p).n > 1 || partition_last_elr(p).n == 0 ||
+                             ids_has(partition_last_elr(p), p->leader));
+}
+
 static void read_image(struct cluster_watch *v, const struct image *image)
 {
     v->offset = image->offset;
@@ -46,6 +52,7 @@ static void read_image(struct cluster_watch *v, const struct image *image)
 
         if (topic)
             p->topic_id = topic->id;
+        p->is_leader_witness = now && is_leader_witness(now);
         p->state = (struct partition_state){0};
         if (now)
             p->state = (struct partition_state){

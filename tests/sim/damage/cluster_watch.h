@@ -23,6 +23,7 @@ struct viewed_partition {
     struct uuid topic_id;
     char folder[40]; /* such as "/orders-0" */
     struct partition_state state;
+    bool is_leader_witness; /* metadata/election/witnesses.h */
 };
 
 struct cluster_watch {

@@ -428,9 +428,9 @@ static void change_state(struct ledger *l, struct account *a, struct partition_s
     end_exceptions(l, a);
 }
 
-static bool depends_on_bad_disk(const struct ledger *l, const struct account *a)
+static bool depends_on_bad_disk(const struct ledger *l, uint32_t isr)
 {
-    return __builtin_popcount(a->last_isr) == 1 && a->last_isr & bad_disks_nodes(l->disks);
+    return __builtin_popcount(isr) == 1 && isr & bad_disks_nodes(l->disks);
 }
 
 static void note_recovered(struct ledger *l, struct account *a, int node)
@@ -473,7 +473,7 @@ static void look_at_nodes(struct ledger *l)
             review_account(l, a);
             end_exceptions(l, a);
         }
-        if (depends_on_bad_disk(l, a))
+        if (depends_on_bad_disk(l, a->last_isr))
             a->has_loss = a->has_unseen_loss = true;
         for (int node = 1; node <= l->view->n; node++)
             if (a->replicas[node].removal)
@@ -495,6 +495,8 @@ static void after_event(struct sim_watcher *w)
     for (struct account *a = l->accounts; a < l->accounts_end; a++) {
         if (memcmp(&a->state, &a->partition->state, sizeof(a->state)) != 0)
             change_state(l, a, a->partition->state);
+        if (a->partition->is_leader_witness)
+            a->synced_isr = a->last_isr;
     }
 }
 
@@ -693,7 +695,9 @@ bool ledger_has_lost_transaction(const struct ledger *l, int partition)
 bool ledger_awaits_lost_disk(const struct ledger *l, int partition)
 {
     const struct account *a = &l->accounts[partition];
-    const int node = a->unclean_leader ?: depends_on_bad_disk(l, a) ? __builtin_ctz(a->last_isr) : 0;
+    const int node = a->unclean_leader
+                         ?: depends_on_bad_disk(l, a->synced_isr) ? __builtin_ctz(a->synced_isr)
+                                                                  : 0;
 
     return node > 0 && l->view->nodes[node]->disks > l->disks_when_whole[node];
 }

@@ -81,7 +81,8 @@ int64_t ledger_check_fetched(struct ledger *l, int partition, const struct fetch
 bool ledger_has_lost_transaction(const struct ledger *l, int partition);
 /* True if its last ISR was one node, which has since lost a log directory or its identity. A destroyed disk looks like one that isn't
  * mounted, and has the only copy of acknowledged records. So only the operator can end the wait. It is also true if the leader from an
- * unclean election loses its disk before the ISR has min.insync.replicas members again. */
+ * unclean election loses its disk before the ISR has min.insync.replicas members again. A replica that wins a clean election from
+ * outside counts as an ISR only once it has proposed one (metadata/election/witnesses.h, rule 1). */
 bool ledger_awaits_lost_disk(const struct ledger *l, int partition);
 /* True if faults have left a record on one intact replica, which has no manifest and has asked the operator to choose. */
 bool ledger_awaits_choice(const struct ledger *l, int partition);

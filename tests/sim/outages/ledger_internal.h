@@ -55,8 +55,9 @@ struct replica {
 struct account {
     struct viewed_partition *partition;
     struct partition_state state;
-    uint32_t last_isr;  /* the last ISR that had at least min.insync.replicas members */
-    int unclean_leader; /* the node that a possibly unclean election has chosen since then; 0: none */
+    uint32_t last_isr;   /* the last ISR that had at least min.insync.replicas members */
+    int unclean_leader;  /* the node that a possibly unclean election has chosen since then; 0: none */
+    uint32_t synced_isr; /* as last_isr, but not a leader that was only elected, and has proposed no ISR */
     int64_t leaderless_ns;
     VECTOR(struct entry *) entries;
     struct entry *buckets[BUCKETS]; /* by offset */

@@ -14,6 +14,7 @@ enum {
     RETRY_MAX_MS = 30000,
     SILENCE_MS = 30000, /* how long readers wait for replicas whose requests time out */
     WITHHOLD_MS = 3000,
+    SOURCE_REPAIR_MS = 3000,
     /* A leader that blocks a follower is elected again if it may have the last copy of later records. It then stays for this long. */
     REELECTED_MS = 30000,
     /* After a costly round, the back-off may grow to this multiple of the round's duration. */
@@ -30,9 +31,10 @@ struct damaged_replica {
     struct backoff backoff;
     struct round_options next;
     int64_t found_ms;
-    int64_t deposed_ms;         /* when this damage has last cost it the leadership; 0: never */
-    int64_t withholds_until_ms; /* 0: it has withheld nothing yet */
-    int64_t waiting_since_ms;   /* for log.verification.timeout.ms */
+    int64_t deposed_ms;              /* when this damage has last cost it the leadership; 0: never */
+    int64_t withholds_until_ms;      /* 0: it has withheld nothing yet */
+    int64_t waiting_since_ms;        /* for log.verification.timeout.ms */
+    int64_t awaits_sources_until_ms; /* 0: it doesn't wait for their repair */
     bool is_waiting;
     enum log_reader reader; /* who has hurried the comparison */
     int64_t hurried_ms;
@@ -228,6 +230,19 @@ static void set_contradicted(struct damaged_replica *d, bool is_contradicted)
     d->is_contradicted = is_contradicted;
 }
 
+/* A destroyed header hides the good batches behind it, until that replica has repaired itself. It may have found its damage only through
+ * this round's request. So it gets some time before the records count as lost. */
+static bool awaits_repair_of_sources(struct damaged_replica *d, bool needs_them)
+{
+    const int64_t now_ms = partitions_now_ms(d->repairer->ps);
+
+    if (!needs_them)
+        d->awaits_sources_until_ms = 0;
+    else if (d->awaits_sources_until_ms == 0)
+        d->awaits_sources_until_ms = now_ms + SOURCE_REPAIR_MS;
+    return now_ms < d->awaits_sources_until_ms;
+}
+
 static void note_result(struct repairer *rr, struct damaged_replica *d, const struct round_result *result)
 {
     struct loop *loop = rr->ps->owner->loop;
@@ -240,6 +255,8 @@ static void note_result(struct repairer *rr, struct damaged_replica *d, const st
         state = REPAIR_NONE;
     else if (d->is_due_again && d->state == REPAIR_RUNNING) /* more was found meanwhile */
         state = REPAIR_RUNNING;
+    if (awaits_repair_of_sources(d, state == REPAIR_IMPOSSIBLE && result->has_damaged_source))
+        state = d->state;
     log_failure(d, state, result->obstacle);
     d->state = state;
     d->next.is_retry &= !result->was_interrupted;

@@ -211,6 +211,8 @@ static void try_next_pass(struct repair_round *r)
         return;
     }
     r->result.may_succeed_later |= repair_may_succeed_later(&r->repair, &r->attempts);
+    for (int i = 0; i < r->repair.n_others; i++)
+        r->result.has_damaged_source |= r->others[i].is_damaged;
     if (p && r->repair.own.is_damaged && r->options.n_failed >= AGREEMENT_ROUNDS && !r->result.obstacle)
         r->result.obstacle = OBSTACLE_NO_SOURCE;
     repair_next_segment(r, r->repair.offsets.end);

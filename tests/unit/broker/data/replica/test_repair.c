@@ -196,6 +196,22 @@ TEST(replica_repair, consumers_retry_until_no_replica_can_have_the_batch)
     three_nodes_drop(&c.nodes);
 }
 
+/* A destroyed header hides the good batches behind it until that replica is repaired. Nobody is told meanwhile that no replica has them. */
+TEST(replica_repair, batches_behind_the_damage_of_another_replica_are_not_taken_for_lost)
+{
+    enum { LENGTH_AT = 8 };
+    struct cluster c;
+
+    cluster_init(&c, 3, 2);
+    flip_batch(&c, 0, 2);
+    CHECK_OK(sim_file_flip(c.nodes.sim, 2, SEGMENT, LENGTH_AT, 8));
+    sim_disk_slow(c.nodes.sim, 2, "/data/0/t-0", 60 * NS_PER_MS, SIM_FOREVER);
+    start_scrub(&c, 0);
+    CHECK(sim_run(c.nodes.sim, is_repaired, &c, WAIT_MS * NS_PER_MS));
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_damage_unrepairable), 0);
+    three_nodes_drop(&c.nodes);
+}
+
 /* Returns the error of an idempotent producer's batch at node 0. */
 static enum err produce_error(struct cluster *c, int32_t sequence)
 {

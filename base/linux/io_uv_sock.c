@@ -580,7 +580,7 @@ void sock_reset(struct sock *s)
     const struct linger at_once = {.l_onoff = 1};
 
     (void)setsockopt(c->fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once));
-    c->closing = false; /* so it doesn't end gracefully */
+    c->closing = false; /* otherwise a FIN would precede the reset */
     schedule_conn_close(c, E_CANCELED);
 }
 

@@ -60,7 +60,7 @@ void conn_close(struct conn *c)
         return;
     c->state = CONN_CLOSING;
     list_remove(&c->wait);
-    /* Kafka ends a new connection in order if it lacks a login. So franz-go would fail its records instead of retrying. */
+    /* franz-go takes EOF on a new connection for a missing login, and fails its records. After a reset it retries. */
     if (c->net->stopping && !c->was_served) {
         stream_reset(&c->stream);
         return;

@@ -120,7 +120,7 @@ static int64_t tolerated_gap(const struct market *m, enum measure k)
     return gap > least ? gap : least;
 }
 
-/* Among few replicas, chance would excuse a broker that has little more than half of another's. So there is a limit. */
+/* True if the gap is wider than random placement explains. That alone would accept 10 replicas against 6, so their gap has a limit too. */
 static bool exceeds_chance(const struct market *m, enum measure k, int64_t gap, double variance)
 {
     return (double)gap * (double)gap > m->tolerance->chance[k] * variance ||

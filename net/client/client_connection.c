@@ -519,7 +519,7 @@ static void try_next_address(struct peer *p)
         repeat_if_skipped(p);
     if (c->closing || (list_empty(&p->waiting) && !p->racing)) {
         p->state = PEER_IDLE;
-        if (p->addr < p->n_addrs && !canceled) /* or a silent address would use up the time of every call */
+        if (p->addr < p->n_addrs && !canceled) /* the next attempt begins with an untried address */
             p->first_addr = (p->first_addr + p->addr) % p->n_addrs;
     } else if (p->addr < p->n_addrs) {
         peer_dial(p, &p->addrs[(p->first_addr + p->addr++) % p->n_addrs]);

@@ -12,7 +12,7 @@ struct planning {
     struct view view;
     VECTOR(struct slice) pinned;
     VECTOR(int32_t) leaving, gone, unsettled;
-    int n_copies;             /* own_move_is_copying() */
+    int n_copies;             /* the moves that are copying records now */
     struct own_moves stalled; /* those of them whose targets are down */
     struct own_moves patient; /* the others that aren't urgent, and empty no broker */
     struct round_plan plan;

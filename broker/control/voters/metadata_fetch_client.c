@@ -7,8 +7,8 @@
  * 1. struct log_fetch belongs to one loop at a time: to net[0] during a fetch, else to the control loop.
  * 2. If the control loop requests an offset again after a response with records, those records were damaged.
  *    Then another voter is asked.
- * 3. The leader is preferred unless it is skipped. When a request to it fails, another voter is asked at once. It is preferred again
- *    only when a response names it, so failures alone lead through all voters.
+ * 3. The leader is preferred unless it is skipped. When a request to it fails, another voter is asked at once. The leader is
+ *    preferred again only when a response names it. So while all requests fail, every voter gets its turn.
  * 4. A voter is skipped if for LEADERLESS_MS it has known no leader and sent no new records. It may be cut off
  *    from the other voters, or removed from the quorum without knowing it.
  * 5. Of Apache Kafka's voters only the leader serves, and only requests that name its epoch. Each refusal has leader and epoch.
@@ -295,7 +295,7 @@ static void retry_with_next_source(struct metadata_fetch_client *f, enum err why
 
     if (why == E_TIMEOUT) {
         f->timeouts++;
-        add_sources_from_metadata(f); /* two silent voters are never skipped at the same time */
+        add_sources_from_metadata(f); /* all voters that are known so far may be gone */
     }
     if (why == E_REFUSED)
         s->program = PROGRAM_UNKNOWN;

@@ -76,7 +76,7 @@ bool console_conf_begin(struct console *c)
     c->conf = rd_kafka_conf_new();
     return console_conf_set(c, "bootstrap.servers", flag_text(&c->flags, "bootstrap-server")) &&
            console_conf_set(c, "client.id", "weir-console") &&
-           console_conf_set(c, "socket.nagle.disable", "true"); /* as in Java's clients */
+           console_conf_set(c, "socket.nagle.disable", "true"); /* else TLS can wait 40 ms for an ACK */
 }
 
 bool console_read_file(struct console *c, const char *path, struct slice *out)

@@ -230,8 +230,8 @@ static void set_contradicted(struct damaged_replica *d, bool is_contradicted)
     d->is_contradicted = is_contradicted;
 }
 
-/* A destroyed header hides the good batches behind it, until that replica has repaired itself. It may have found its damage only through
- * this round's request. So it gets some time before the records count as lost. */
+/* A destroyed header hides the good batches behind it, until that replica has repaired itself. So if another replica is damaged too,
+ * records count as lost only after SOURCE_REPAIR_MS. */
 static bool awaits_repair_of_sources(struct damaged_replica *d, bool needs_them)
 {
     const int64_t now_ms = partitions_now_ms(d->repairer->ps);

@@ -597,7 +597,7 @@ TEST(roles, a_broker_finds_the_next_leader)
     three_end(&w);
 }
 
-/* Starts the controllers, and returns their leader. The broker's bootstrap servers are the voter after it, and perhaps itself before that. */
+/* Starts the controllers, and returns their leader. The broker's bootstrap servers are the leader, if `lists_leader`, and one follower. */
 static int three_begin_with_bootstrap(struct three_world *w, char servers[static 128], bool lists_leader)
 {
     const char *sets[] = {"process.roles=broker", "listeners=PLAINTEXT://:9092",
@@ -616,7 +616,7 @@ static int three_begin_with_bootstrap(struct three_world *w, char servers[static
     return leader;
 }
 
-/* The broker knows the leader by its id and as its first bootstrap server. One timeout lasts as long as the other entry is skipped. */
+/* A broker finds the new leader, although it knows the vanished one twice: by its id, and as its first bootstrap server. */
 TEST(roles, a_broker_gets_past_a_vanished_leader_that_it_knows_twice)
 {
     char servers[128];

@@ -174,7 +174,7 @@ static void start_empty(struct cluster *c)
 
 static const int FACTORS[] = {1, 2};
 
-/* The last replica of t dies while the first one moves. */
+/* Begins to move the first replica of topic t. The broker of its last replica then dies, so the move can't end. */
 static void start_endless_move(struct cluster *c, int factor)
 {
     start_empty(c);

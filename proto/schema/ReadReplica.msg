@@ -30,3 +30,4 @@ response
     SuspectFirst      int64  0+  tag=7
     SuspectEnd        int64  0+  tag=8
     MissedPurgesBelow int64  0+  tag=9
+    IsRepairing       bool   0+  tag=10

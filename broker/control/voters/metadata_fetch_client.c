@@ -14,7 +14,9 @@
  * 5. Of Apache Kafka's voters only the leader serves, and only requests that name its epoch. Each refusal has leader and epoch.
  * 6. Kafka also sends batches that haven't committed. They are dropped, and requested again after a short back-off. They aren't kept
  *    until the high watermark passes them, because the next leader may replace them.
- * 7. A controller doesn't follow Kafka's voters: the two kinds can't form one quorum. */
+ * 7. A controller doesn't follow Kafka's voters: the two kinds can't form one quorum.
+ * 8. A response replaces the leader's address only after that has failed, because this node may be unable to reach the other one.
+ *    Nothing replaces an address from controller.quorum.voters: heartbeats and forwarded requests go there too (peer/dial.h). */
 #include "broker/control/voters/metadata_fetch_client.h"
 #include "base/call.h"
 #include "base/check.h"
@@ -35,11 +37,11 @@ enum {
     VERSION_MIN = 17
 };
 
-enum { SOURCE_REPLACED = -1 };
 struct source {
-    int32_t node; /* -2, -3, …: a bootstrap server, whose node id is unknown; or SOURCE_REPLACED */
+    int32_t node; /* -2, -3, …: a bootstrap server, whose node id is unknown */
     char *at;     /* host:port */
     int64_t skip_until;
+    bool has_failed;           /* it was skipped, and hasn't responded since */
     enum node_program program; /* as of its last response */
     int32_t epoch;             /* what requests to it name as the leader's epoch; -1 unless it runs Kafka */
 };
@@ -105,11 +107,26 @@ static int source_index(const struct metadata_fetch_client *f, int32_t node)
     return -1;
 }
 
+static bool is_configured_voter(const struct metadata_fetch_client *f, int32_t node)
+{
+    int n;
+    const struct config_voter *v = config_voters(f->node->config, &n);
+
+    for (int i = 0; i < n; i++)
+        if (v[i].id == node)
+            return true;
+    return false;
+}
+
+static void source_init(struct metadata_fetch_client *f, int index, int32_t node, const char *at)
+{
+    f->sources[index] = (struct source){.node = node, .at = heap_str(f->node->heap, SLICE(at)), .epoch = -1};
+}
+
 static void source_add(struct metadata_fetch_client *f, int32_t node, const char *at)
 {
     if (f->n < SOURCES_MAX)
-        f->sources[f->n++] =
-            (struct source){.node = node, .at = heap_str(f->node->heap, SLICE(at)), .epoch = -1};
+        source_init(f, f->n++, node, at);
 }
 
 /* Ignores addresses that aren't a single host. */
@@ -121,21 +138,22 @@ static bool host_is_plain(struct slice host)
     return host.len > 0 && host.len <= DIAL_HOST_MAX;
 }
 
-/* Notes where a controller listens. An address that was known before is replaced. */
+/* Notes where a controller listens. An address that was learned before is replaced. */
 static void source_set_address(struct metadata_fetch_client *f, int32_t node, struct slice host, int32_t port)
 {
     char at[DIAL_TEXT_MAX];
     int known = source_index(f, node);
 
     if (node < 0 || node == f->node->id || port <= 0 || port > UINT16_MAX || !host_is_plain(host) ||
-        f->n == SOURCES_MAX)
+        is_configured_voter(f, node))
         return;
     dial_format_address(at, host, (uint16_t)port);
-    if (known >= 0 && strcmp(f->sources[known].at, at) == 0)
-        return;
-    if (known >= 0)
-        f->sources[known].node = SOURCE_REPLACED;
-    source_add(f, node, at);
+    if (known < 0) {
+        source_add(f, node, at);
+    } else if (strcmp(f->sources[known].at, at) != 0) {
+        heap_free(f->node->heap, f->sources[known].at);
+        source_init(f, known, node, at);
+    }
 }
 
 /* Adds the controllers that the transport and the image know. */
@@ -189,7 +207,7 @@ static int source_choose(const struct metadata_fetch_client *f)
     for (int i = 0; i < f->n; i++) {
         int at = (f->at + i) % f->n;
 
-        if (f->sources[at].skip_until <= now && f->sources[at].node != SOURCE_REPLACED)
+        if (f->sources[at].skip_until <= now)
             return at;
     }
     return -1;
@@ -283,8 +301,10 @@ static void source_skip(struct metadata_fetch_client *f)
     f->logged = -1;
     f->leaderless_since = 0;
     for (int i = 0; i < f->n; i++)
-        if (strcmp(f->sources[i].at, f->sources[f->at].at) == 0)
+        if (strcmp(f->sources[i].at, f->sources[f->at].at) == 0) {
+            f->sources[i].has_failed = true;
             f->sources[i].skip_until = loop_now(f->net) + SOURCE_SKIP_MS * NS_PER_MS;
+        }
     f->at = (f->at + 1) % f->n;
 }
 
@@ -293,10 +313,6 @@ static void retry_with_next_source(struct metadata_fetch_client *f, enum err why
     struct source *s = &f->sources[f->at];
     bool redirects = s->program == PROGRAM_KAFKA && why == E_NOT_LEADER_OR_FOLLOWER && f->leader >= 0;
 
-    if (why == E_TIMEOUT) {
-        f->timeouts++;
-        add_sources_from_metadata(f); /* all voters that are known so far may be gone */
-    }
     if (why == E_REFUSED)
         s->program = PROGRAM_UNKNOWN;
     if (!redirects && (f->logged == f->at || f->backoff.failures == 0))
@@ -307,17 +323,23 @@ static void retry_with_next_source(struct metadata_fetch_client *f, enum err why
                   ? "it runs Apache Kafka, whose quorum a controller of weir can't join"
                   : err_text(why));
     source_skip(f);
+    if (why == E_TIMEOUT) {
+        f->timeouts++;
+        add_sources_from_metadata(f); /* all voters that are known so far may be gone */
+    }
     fetch_send(f);
 }
 
-/* Learns the leader, and its address if that is new. */
+/* Learns the leader, and perhaps its address (rule 8). */
 static void leader_learn(struct metadata_fetch_client *f, int32_t leader, const struct FetchResponse *out)
 {
+    const int known = source_index(f, leader);
+
     f->leader = leader;
     for (int i = 0; i < out->node_endpoints.n; i++) {
         const struct FetchResponse_NodeEndpoint *e = &out->node_endpoints.v[i];
 
-        if (e->node_id == leader && source_index(f, leader) < 0)
+        if (e->node_id == leader && (known < 0 || f->sources[known].has_failed))
             source_set_address(f, leader, e->host, e->port);
     }
 }
@@ -339,6 +361,7 @@ static enum err response_read(struct metadata_fetch_client *f, const struct Fetc
         return E_INCONSISTENT_VOTER_SET;
     if (!p)
         return err;
+    s->has_failed = false;
     s->epoch = program == PROGRAM_KAFKA ? p->current_leader.leader_epoch : -1;
     if (p->current_leader.leader_epoch >= 0)
         leader_learn(f, p->current_leader.leader_id, out);

@@ -11,6 +11,10 @@
 
 #define BYTES_OF(text) slice_of(text, sizeof(text) - 1)
 enum { BROKER = 2, CONTROLLER = 3, FIRST_END = 7, HEARTBEAT_MS = 500, PIECE_BYTES = 100 };
+enum { FOLLOWER_PORT = 9093, CLOSED_PORT = 10000 };
+
+/* On this listener the controller plays another voter, which only names the leader. */
+static const struct config_listener FOLLOWER = {.name = "FOLLOWER"};
 
 struct kafka {
     struct net_world *net;
@@ -21,8 +25,10 @@ struct kafka {
     int64_t end, high_watermark;
     int32_t epoch;
     bool is_weir;
-    int duplicates; /* so many registrations are refused */
-    int failures;   /* so many requests about partitions fail */
+    const char *voters;  /* the broker's setting that names them; NULL: only the leader, by its id */
+    int wrong_addresses; /* so many responses name a closed port for the leader, each time another */
+    int duplicates;      /* so many registrations are refused */
+    int failures;        /* so many requests about partitions fail */
     int fetches, heartbeats, fast_heartbeats, shutdowns, id_blocks;
     char assignments[16]; /* a letter for each accepted request: L if it names the directory LOST, else d */
     struct msg write;
@@ -56,6 +62,15 @@ static void on_idle_fetch_ended(struct timer *timer)
         request_respond(r);
 }
 
+static void name_leader_address(struct kafka *k, struct FetchResponse *out, struct arena *a)
+{
+    PROTO_ARRAY_NEW(a, FetchResponse_NodeEndpoint, out->node_endpoints, 1);
+    out->node_endpoints.v->node_id = CONTROLLER;
+    out->node_endpoints.v->host = SLICE("10.0.0.1");
+    out->node_endpoints.v->port =
+        k->wrong_addresses > 0 ? CLOSED_PORT + k->wrong_addresses-- : NET_WORLD_PORT;
+}
+
 static void serve_fetch(struct kafka *k, struct request *r)
 {
     const struct FetchRequest_FetchPartition *in =
@@ -71,8 +86,11 @@ static void serve_fetch(struct kafka *k, struct request *r)
     p->current_leader.leader_id = CONTROLLER;
     p->current_leader.leader_epoch = k->epoch;
     p->high_watermark = k->high_watermark;
+    name_leader_address(k, out, &r->arena);
     if (!k->is_weir && (in->last_fetched_epoch < 0 || in->current_leader_epoch != k->epoch)) {
         p->error_code = err_wire(in->current_leader_epoch < 0 ? E_INVALID_REQUEST : E_FENCED_LEADER_EPOCH);
+    } else if (r->listener == &FOLLOWER) {
+        p->error_code = err_wire(E_NOT_LEADER_OR_FOLLOWER);
     } else if (k->snapshot.p && in->fetch_offset < FIRST_END) {
         p->snapshot_id.end_offset = FIRST_END;
         p->snapshot_id.epoch = 1;
@@ -230,23 +248,52 @@ static void stop_broker(struct kafka *k)
     CHECK(sim_run(k->net->sim, weir_node_over, k->broker, 20 * NS_PER_S));
 }
 
-static void start(struct kafka *k)
+static void open_follower(struct loop *loop, void *arg)
 {
-    static const char *const sets[] = {"controller.quorum.voters=3@10.0.0.1:9092",
-                                       "broker.heartbeat.interval.ms=500",
-                                       "metadata.log.max.record.bytes.between.snapshots=1"};
+    struct net_world *net = arg;
+    struct listener_open at = {
+        .config = &FOLLOWER, .at = sim_addr(NET_WORLD_NODE, FOLLOWER_PORT), .serve = find_handler};
+
+    CHECK_OK(listeners_add(net->shared, &net->loops[0], &at));
+}
+
+static void start_controller(struct kafka *k)
+{
+    net_world_start(k->net);
+    CHECK(sim_call(k->net->sim, k->net->io, LOOP_NET, open_follower, k->net));
+}
+
+static void kill_controller(struct kafka *k)
+{
+    sim_crash(k->net->sim, NET_WORLD_NODE, SIM_PROCESS);
+    k->waiting = NULL;
+    k->idle = (struct timer){.fire = on_idle_fetch_ended};
+}
+
+static void start_without_broker(struct kafka *k)
+{
+    const char *const sets[] = {k->voters ? k->voters : "controller.quorum.voters=3@10.0.0.1:9092",
+                                "broker.heartbeat.interval.ms=500",
+                                "initial.broker.registration.timeout.ms=200000",
+                                "metadata.log.max.record.bytes.between.snapshots=1"};
 
     k->net = net_world_make(1);
     k->net->serve = find_handler;
     k->net->test = k;
-    k->broker = weir_node_new_as(k->net->sim, BROKER, WEIR_NODE_BROKER, 1, sets, 3);
+    k->net->limits.listeners[1] = k->net->limits.listeners[0];
+    k->broker = weir_node_new_as(k->net->sim, BROKER, WEIR_NODE_BROKER, 1, sets, 4);
     k->heap = k->broker->heap;
     k->epoch = 1;
     k->end = k->high_watermark = FIRST_END;
     k->idle.fire = on_idle_fetch_ended;
     bytes_init(&k->log, k->heap);
     bytes_add(&k->log, KAFKA_3_LOG, sizeof(KAFKA_3_LOG) - 1);
-    net_world_start(k->net);
+    start_controller(k);
+}
+
+static void start(struct kafka *k)
+{
+    start_without_broker(k);
     start_broker(k);
 }
 
@@ -337,15 +384,60 @@ TEST(kafka_controller, heartbeats_follow_the_controllers_program)
         net_world_run(k.net, 20 * HEARTBEAT_MS);
         CHECK(k.is_weir ? k.heartbeats <= 6 && k.fast_heartbeats >= 18
                         : k.heartbeats >= 18 && k.fast_heartbeats == 0);
-        sim_crash(k.net->sim, NET_WORLD_NODE, SIM_PROCESS);
-        k.waiting = NULL;
-        k.idle = (struct timer){.fire = on_idle_fetch_ended};
+        kill_controller(&k);
         net_world_run(k.net, 120000);
         k.is_weir = !k.is_weir;
-        net_world_start(k.net);
+        start_controller(&k);
         net_world_run(k.net, 3000);
     }
     CHECK(log_count(&k, TR_metadata_fetch_lost) <= 3);
+    finish(&k);
+}
+
+static void append_controller(struct kafka *k)
+{
+    const struct endpoint at = {
+        .name = SLICE("CONTROLLER"), .host = SLICE("10.0.0.1"), .port = NET_WORLD_PORT};
+
+    append(k, &(struct meta_record){
+                  .type = RECORD_REGISTER_CONTROLLER,
+                  .register_controller = {.id = CONTROLLER, .endpoints = &at, .n_endpoints = 1}});
+    k->high_watermark = k->end;
+}
+
+static const char *const VOTER_SETTINGS[] = {"controller.quorum.bootstrap.servers=10.0.0.1:9093",
+                                             "controller.quorum.voters=3@10.0.0.1:9092,4@10.0.0.1:9093"};
+
+/* A broker finds the leader and registers there, however often the leader's address has changed within one epoch. */
+TEST(kafka_controller, a_broker_learns_each_new_address_of_the_leader)
+{
+    struct kafka k = {.voters = VOTER_SETTINGS[0], .wrong_addresses = 100};
+
+    start_without_broker(&k);
+    append_controller(&k);
+    weir_node_start(k.broker);
+    CHECK(sim_run(k.net->sim, weir_node_ready, k.broker, 200 * NS_PER_S));
+    finish(&k);
+}
+
+/* If responses name addresses that a broker can't reach, it still returns to the registered or configured one after a failure. */
+TEST_EACH(kafka_controller, a_broker_keeps_the_address_that_it_can_reach, VOTER_SETTINGS)
+{
+    struct kafka k = {.voters = *row};
+
+    start_without_broker(&k);
+    append_controller(&k);
+    start_broker(&k);
+    k.wrong_addresses = 10000;
+    sim_partition_port(k.net->sim, BROKER, NET_WORLD_NODE, NET_WORLD_PORT);
+    net_world_run(k.net, 10000);
+    append_setting(&k, "later");
+    k.high_watermark = k.end;
+    net_world_run(k.net, 10000);
+    CHECK(!has_setting(&k, "later"));
+    sim_partition_port(k.net->sim, BROKER, NET_WORLD_NODE, 0);
+    net_world_run(k.net, 10000);
+    CHECK(has_setting(&k, "later"));
     finish(&k);
 }
 

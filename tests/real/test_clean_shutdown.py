@@ -1,11 +1,17 @@
 """After a clean shutdown the next start skips log recovery. After an unclean one it scans the logs."""
+import re
 import signal
+import socket
+import ssl
 
 import pytest
 
 from harness import clients, wire
+from harness.certificates import Authority
 from harness.load import PARTITIONS, Load, end_and_check
+from harness.node import Node
 from real.messages import frame
+from real.monitored import add_tls_listeners
 from real.single_records import large_value, produce, read_values
 
 
@@ -70,3 +76,23 @@ def test_a_stop_resets_a_connection_that_has_only_asked_for_versions(node):
         with pytest.raises(ConnectionResetError):
             young.sock.recv(1)
     node.start()
+
+
+@pytest.mark.asan
+def test_a_stop_resets_new_connections_over_tls_too(tmp_path):
+    """That holds before and after the handshake. No close_notify comes first, which a client would take for an orderly end."""
+    authority = Authority(tmp_path / "authority")
+    node = add_tls_listeners(Node(tmp_path / "node"), authority, SECURE=authority.issue("node")).start()
+    address = re.search(r"SECURE://([\d.:]+)", " ".join(node.settings))[1]
+    tls = ssl.create_default_context(cafile=authority.file)
+    with wire.Connection(address) as silent, wire.Connection(address) as young, wire.Connection(address) as used:
+        for c in young, used:
+            c.sock = tls.wrap_socket(c.sock, server_hostname=node.host)
+        young.exchange(frame("ApiVersions", 0, {}))
+        used.exchange(frame("Metadata", 1, {}))
+        node.stop()
+        while socket.socket.recv(used.sock, 100):  # reads below TLS, because the module ssl may hide a reset
+            pass
+        for c in silent, young:
+            with pytest.raises(ConnectionResetError):
+                socket.socket.recv(c.sock, 1)

@@ -1,4 +1,6 @@
 /* The balancer in three simulated nodes. Broker 1 leads the topic t. */
+#include "broker/data/replica/follower.h"
+#include "broker/data/replica/partitions_internal.h"
 #include "metadata/balancing.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
@@ -7,6 +9,7 @@ enum { RATE = 100000, BATCH_RECORDS = 100, BATCHES_AT_RATE = 9 };
 struct world {
     struct three_nodes nodes;
     struct uuid topic;
+    struct msg damage;
 };
 
 static int16_t set_for(struct world *w, const char *broker, const char *name, const char *value)
@@ -161,6 +164,47 @@ TEST(balancer, a_late_report_does_not_cost_the_old_replica)
     cut_target_from_voters(&w, 300);
     CHECK(is_moving(&w));
     CHECK(ids_has(partition_isr(image_partition(image_topic_by_id(image_of(&w), w.topic), 0)), 3));
+    sim_partition_port(w.nodes.sim, 2, N, 0);
+    CHECK(sim_run(w.nodes.sim, has_moved, &w, 60 * NS_PER_S));
+    three_nodes_drop(&w.nodes);
+}
+
+static struct serving_loop *owner_of_copy(const struct world *w)
+{
+    return partition_loop(w->nodes.v[2]->node, SLICE("t"), 0);
+}
+
+static void damage_copy_and_end_wait(struct msg *msg)
+{
+    const struct world *w = container_of(msg, struct world, damage);
+    struct partitions *ps = owner_of_copy(w)->partitions;
+    struct partition *p = partition_find_loaded(ps, &(struct partition_id){.topic_id = w->topic});
+
+    CHECK(p->following.job && !follower_must_flush(p) && follower_must_report(p));
+    log_note_damage(p->log, (struct offset_range){0, BATCH_RECORDS});
+    CHECK_OK(follower_work_end(ps, p, &(struct follower_work){.kind = WORK_REPORT}));
+    CHECK(follower_must_report(p));
+}
+
+static void post_damage(struct loop *loop, void *arg)
+{
+    struct world *w = arg;
+
+    loop_post(owner_of_copy(w)->loop, &w->damage, damage_copy_and_end_wait);
+}
+
+/* A copy finds damage while it waits for its report that it is suspect. It then waits for the new report too, and the move still ends. */
+TEST(balancer, a_wait_does_not_count_for_a_newer_report)
+{
+    struct world w = {0};
+
+    prepare_suspect_copy(&w);
+    CHECK(sim_run(w.nodes.sim, has_copied_all, &w.nodes, 20 * NS_PER_S));
+    sim_partition_port(w.nodes.sim, 3, N, WEIR_NODE_CONTROL_PORT);
+    three_nodes_run(&w.nodes, 200);
+    CHECK(sim_call(w.nodes.sim, w.nodes.v[2]->io, LOOP_NET, post_damage, &w));
+    cut_target_from_voters(&w, 100);
+    CHECK(is_moving(&w));
     sim_partition_port(w.nodes.sim, 2, N, 0);
     CHECK(sim_run(w.nodes.sim, has_moved, &w, 60 * NS_PER_S));
     three_nodes_drop(&w.nodes);

@@ -61,6 +61,15 @@ class Caller:
         assert response.status == 200, response
         return response.json[1:]
 
+    def rows_of_copy(self, sql):
+        """Runs a pull query twice, and checks that the server keeps its copy. It would replace the file of one that has failed."""
+        def pull():
+            return self.rows(sql), set(re.findall(r"/state/table-\S+", run("ls", "-l", f"/proc/{self.server.pid}/fd", code=None).stdout))
+
+        (_, before), (rows, after) = pull(), pull()
+        assert after and after <= before
+        return rows
+
     def push(self, sql, path="/query-stream"):
         """Returns the running curl, once the query has begun at the ends of its streams."""
         curl = Process(self.server.home / f"curl-{next(numbers)}", self.command(path, {"sql": sql}, "--no-buffer"))

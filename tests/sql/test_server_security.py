@@ -91,7 +91,7 @@ def test_a_deleted_password_soon_stops_working(s):
 
 
 def test_the_server_lends_nobody_its_own_rights(s, table):
-    assert s.alice.rows(f"SELECT * FROM {table} WHERE k = 1;") == [[1, 1]]  # now the server has a copy
+    assert s.alice.rows_of_copy(f"SELECT * FROM {table} WHERE k = 1;") == [[1, 1]]
     for sql in (f"SELECT * FROM {table} WHERE k = 1", f"SELECT * FROM {table} EMIT CHANGES", f"PRINT '{table}'",
                 f"SELECT (SELECT COUNT(*) FROM RECORDS('{table}'))", "SELECT * FROM `_weir-sql-default_-catalog`"):
         assert s.bob.call("/query", {"ksql": sql}).code == 40301, sql

@@ -26,6 +26,7 @@ struct console {
     rd_kafka_t *rk;
     struct properties settings;        /* the user's, as they were given */
     struct console_registry *registry; /* NULL: it wasn't needed yet */
+    struct tool *id_client;            /* asks for the ids of topics; NULL: it wasn't needed yet */
     struct record_decoder *decoder;    /* NULL: records stay bytes */
     bool connected;                    /* a broker has responded */
     int64_t give_up_us;                /* when the command fails unless it has connected; 0: not known yet */
@@ -105,6 +106,7 @@ struct registry_client *console_registry(struct console *c); /* after console_co
 void console_start_decoding(struct console *c);              /* sets c->decoder */
 /* Frees both. If the lookup of a host name hangs, the process ends with `exit_code` instead. */
 void console_close_registry(struct console *c, int exit_code);
+void console_close_id_client(struct console *c, int exit_code); /* likewise */
 
 /* Reads topics as a member of c->group. Without a group, or if a partition is named, reads the partitions directly. */
 struct feed {

@@ -213,6 +213,7 @@ int main(int argc, char **argv)
     else if (c.conf) /* a client owns its settings */
         rd_kafka_conf_destroy(c.conf);
     console_close_registry(&c, code);
+    console_close_id_client(&c, code);
     bytes_drop(&c.out);
     arena_drop(&c.arena);
     heap_drop(heap);

@@ -1,8 +1,7 @@
-/* Once a second, the thread of a copy asks where its topic ends. Every three seconds it also checks that the topic is still the same.
+/* Once a second, the thread of a copy asks where its topic ends, and checks that the topic still has the same id.
  * When it has read that far, the copy is known to be as new as that check. The thread ends at its first error, and the next query makes a
  * new copy. */
 #include "tools/sql/once/cache.h"
-#include "base/map.h"
 #include "tools/sql/once/latest.h"
 #include "tools/sql/once/topic.h"
 #include <pthread.h>
@@ -12,7 +11,6 @@ enum {
     COPIES_MAX = 32,
     COPY_MEMORY_KIB = 4 << 10,
     CHECK_INTERVAL_MS = 1000,
-    REREAD_INTERVAL_MS = 3000, /* each time takes a new connection */
     AGE_MAX_MS = 5000,
     UNUSED_MAX_MS = 60 * 60 * 1000,
     FOLLOWER_WAIT_MS = 100,
@@ -59,12 +57,8 @@ struct follower {
     struct bytes key, packed;
     struct once_ranges unread, checked;
     int64_t checked_ms;
-    int n_behind; /* partitions that haven't reached the ends of `checked` */
-    struct fingerprint {
-        struct sql_range at; /* empty: there is none yet */
-        uint64_t hash;
-    } newest, to_reread;
-    int64_t reread_ms;
+    int n_behind;         /* partitions that haven't reached the ends of `checked` */
+    struct uuid topic_id; /* from before the first read */
     struct sql_error error;
 };
 
@@ -77,8 +71,10 @@ static bool open_follower(struct follower *f)
     memset(is_used, true, (size_t)c->source->columns.n + ONCE_COPIED_PSEUDO_COLUMNS);
     f->decoder = sql_decoder_new(c->arena.heap, c->cluster, c->source, is_used);
     f->row = arena_alloc(&f->arena, n_slots * sizeof(*f->row));
-    f->checked_ms = f->reread_ms = sql_cluster_monotonic_ms(c->cluster);
-    if (!once_ranges_find(c->cluster, &f->arena, c->source->topic, &f->checked, &f->error))
+    f->checked_ms = sql_cluster_monotonic_ms(c->cluster);
+    if (!sql_cluster_find_topic_id(c->cluster, c->source->topic, SQL_ALL_BROKERS, &f->topic_id, &f->error) ||
+        uuid_is_zero(f->topic_id) ||
+        !once_ranges_find(c->cluster, &f->arena, c->source->topic, &f->checked, &f->error))
         return false;
     c->total = once_ranges_size(&f->checked);
     f->unread = once_ranges_copy(&f->arena, &f->checked);
@@ -90,41 +86,17 @@ static bool open_follower(struct follower *f)
     return f->reader;
 }
 
-static struct fingerprint take_fingerprint(const struct sql_record *r)
-{
-    return (struct fingerprint){{r->partition, r->offset, r->offset + 1},
-                                map_hash(map_hash((uint64_t)r->timestamp, r->key), r->value)};
-}
-
-/* A topic may be created again and grow beyond its old end between two fetches, and the client has no topic ids. So this checks that a
- * record is still the same, unless it is gone. */
-static bool reread_record(struct follower *f)
-{
-    struct sql_cluster *cluster = f->copy->cluster;
-    struct fingerprint old = f->to_reread;
-    struct sql_record record;
-
-    f->reread_ms = f->checked_ms;
-    f->to_reread = f->newest;
-    if (old.at.end <= f->checked.v[old.at.partition].start)
-        return true;
-    struct sql_reader *reader = sql_reader_open(cluster, f->copy->source->topic, &old.at, 1, &f->error);
-    enum sql_read read = reader ? sql_read_record(cluster, reader, &record, &f->error) : SQL_READ_FAILED;
-    bool is_same =
-        read == SQL_READ_END || (read == SQL_READ_RECORD && take_fingerprint(&record).hash == old.hash);
-    sql_reader_close(reader);
-    return is_same;
-}
-
 /* False also if the topic isn't the one that was copied. */
 static bool check_topic(struct follower *f)
 {
     struct once_copy *c = f->copy;
     struct once_ranges now;
+    struct uuid id;
 
     c->active_ms = f->checked_ms = sql_cluster_monotonic_ms(c->cluster);
     if (!once_ranges_find(c->cluster, &f->scratch, c->source->topic, &now, &f->error) ||
-        now.n != f->checked.n)
+        !sql_cluster_find_topic_id(c->cluster, c->source->topic, SQL_ANY_BROKER, &id, &f->error) ||
+        !uuid_eq(id, f->topic_id) || now.n != f->checked.n)
         return false;
     for (int32_t i = 0; i < now.n; i++) {
         if (now.v[i].end < f->checked.v[i].end || now.v[i].start < f->checked.v[i].start)
@@ -137,7 +109,7 @@ static bool check_topic(struct follower *f)
         f->checked.v[i] = now.v[i];
         f->n_behind += f->unread.v[i].start < now.v[i].end;
     }
-    return f->checked_ms - f->reread_ms < REREAD_INTERVAL_MS || reread_record(f);
+    return true;
 }
 
 static bool apply_record(struct follower *f, const struct sql_record *record)
@@ -158,9 +130,7 @@ static bool apply_record(struct follower *f, const struct sql_record *record)
     }
     bool ok = decoded != ONCE_FAILED && !c->database.has_failed;
     pthread_mutex_unlock(&c->lock);
-    f->newest = take_fingerprint(record);
-    if (c->records++ == 0 || c->complete_ms == NEVER)
-        f->to_reread = f->newest;
+    c->records++;
     return ok;
 }
 
@@ -188,7 +158,7 @@ static bool follow_step(struct follower *f)
     if (f->n_behind == 0) {
         int64_t now_ms = sql_cluster_monotonic_ms(c->cluster);
 
-        c->complete_ms = f->reread_ms;
+        c->complete_ms = f->checked_ms;
         if (now_ms - f->checked_ms >= CHECK_INTERVAL_MS)
             return (c->users > 0 || now_ms - c->used_ms < UNUSED_MAX_MS) && check_topic(f);
     }

@@ -1,6 +1,7 @@
 /* How a scan uses the sql_table_cache. Each copy of a table has a thread that follows its topic.
  *
- * Always: a copy is handed out only if it has all records that were committed five seconds ago. One that has failed is never used again. */
+ * Always: a copy is handed out only if it has all records that were committed five seconds ago. One that has failed is never used again.
+ *         A copy belongs to one topic id. A topic without an id gets no copy. */
 #pragma once
 #include "tools/sql/once/step.h"
 

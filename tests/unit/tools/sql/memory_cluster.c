@@ -168,6 +168,7 @@ struct memory_topic *memory_create_topic(struct sql_cluster *handle, const char 
         t = arena_alloc(&c->arena, sizeof(*t));
         *t = (struct memory_topic){.name = arena_str(&c->arena, SLICE(name)), .replicas = 1};
         *vector_insert(&c->arena, &c->topics, at) = t;
+        memcpy(&t->id, &c->topics.n, sizeof(c->topics.n)); /* deleted topics stay in the list */
     }
     while (t->partitions.n < partitions)
         vector_add(&c->arena, &t->partitions);
@@ -196,6 +197,16 @@ bool sql_cluster_count_partitions(struct sql_cluster *handle, const char *topic,
     const struct memory_topic *t = memory_find_topic(c, topic);
 
     *partitions = t ? t->partitions.n : 0;
+    return memory_call_succeeds(handle, __func__, e);
+}
+
+bool sql_cluster_find_topic_id(struct sql_cluster *handle, const char *topic, enum sql_brokers asked,
+                               struct uuid *id, struct sql_error *e)
+{
+    MEMORY_LOCK(c, handle);
+    const struct memory_topic *t = memory_find_topic(c, topic);
+
+    *id = t ? t->id : (struct uuid){0};
     return memory_call_succeeds(handle, __func__, e);
 }
 

@@ -38,11 +38,6 @@ static void pass_time(int64_t ms)
     c->now_ms += ms;
 }
 
-static int64_t elapsed_ms(void)
-{
-    return sql_cluster_wall_ms(w->cluster) - MEMORY_START_MS;
-}
-
 /* A query reads the topic itself while the copy is behind, and its rows then say nothing about the copy. */
 static bool copy_has_rows(const char *sql, const char *rows)
 {
@@ -59,13 +54,13 @@ static void wait_for_rows(const char *sql, const char *rows)
     CHECK_ROWS(sql, rows);
 }
 
-/* Once a table is copied, a query by key reads no record. The copy reads one every three seconds. */
+/* Once a table is copied, a query by key reads no record. */
 TEST(sql_table_cache, finds_keys_without_reading)
 {
     begin();
     CHECK_ROWS("SELECT k, n, ROWPARTITION FROM t WHERE k IN ('b', 'c', 'a', 'b')", "a|1|0; b|2|1");
     CHECK_ROWS("SELECT n FROM t WHERE k = 'a' AND n = 2", "");
-    CHECK(memory_find_topic(w->cluster, "t")->records_read < 4 + elapsed_ms() / 3000);
+    CHECK(memory_find_topic(w->cluster, "t")->records_read == 2);
     CHECK_ROWS("SELECT ROWVALUE_TEXT FROM t WHERE k = 'a'", "1");
     end();
 }
@@ -86,7 +81,7 @@ TEST(sql_table_cache, follows_its_topic)
     end();
 }
 
-/* The rows of a topic that was created again go away, even if the reader has noticed nothing. */
+/* The rows of a topic that was created again go away. */
 TEST(sql_table_cache, notices_another_topic)
 {
     begin();
@@ -94,24 +89,42 @@ TEST(sql_table_cache, notices_another_topic)
     memory_create_topic(w->cluster, "t", 2);
     memory_append(w->cluster, "t", 0, -1, "a", "5");
     wait_for_rows(PULL, "5");
-    memory_find_topic(w->cluster, "t")->partitions.v[0].v[0].record.value.p[0] = '6';
+    end();
+}
+
+/* Changes the first record of the topic behind the back of its readers, and lets five seconds pass. */
+static void replace_topic(struct uuid id, char value)
+{
+    MEMORY_LOCK(c, w->cluster);
+    struct memory_topic *t = memory_find_topic(c, "t");
+
+    t->id = id;
+    t->partitions.v[0].v[0].record.value.p[0] = value;
+    c->now_ms += 5001;
+}
+
+/* That takes at most five seconds, even if the new topic has the same offsets and the same last records. */
+TEST(sql_table_cache, notices_another_topic_in_time)
+{
+    begin();
+    memory_append(w->cluster, "t", 0, -1, "c", "3");
+    sql_table_cache_forget(cache, "t");
+    wait_for_rows(PULL, "1");
+    replace_topic((struct uuid){{0xff}}, '6');
+    CHECK_ROWS(PULL, "6");
     wait_for_rows(PULL, "6");
     end();
 }
 
-/* That takes at most five seconds, even if the new topic has the same offsets. */
-TEST(sql_table_cache, notices_another_topic_in_time)
+/* If the cluster tells no ids, each query reads the topic. */
+TEST(sql_table_cache, copies_no_topic_without_an_id)
 {
     begin();
-    for (int i = 0; i < 2; i++) {
-        MEMORY_LOCK(c, w->cluster);
-
-        memory_find_topic(c, "t")->partitions.v[i].v[0].record.value.p[0] = '6';
+    replace_topic((struct uuid){0}, '6');
+    for (int i = 0; i < 20; i++) {
+        CHECK_ROWS(PULL, "6");
+        CHECK(!copy_has_rows(PULL, "6"));
     }
-    for (const int64_t limit = elapsed_ms() + 5000; elapsed_ms() <= limit;)
-        if (strcmp(sql_world_run(w, PULL), "6") == 0)
-            break;
-    CHECK_ROWS(PULL, "6");
     end();
 }
 

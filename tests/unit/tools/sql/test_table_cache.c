@@ -1,5 +1,6 @@
 /* Pull queries by key, on copies of tables that follow their topics in other threads. */
 #include "tests/unit/tools/sql/sql_world.h"
+#include "tools/sql/once/cache.h"
 #include <endian.h>
 
 #define CHECK_ROWS(sql, rows) CHECK_STR(sql_world_run(w, sql), rows)

@@ -213,6 +213,12 @@ static int source_choose(const struct metadata_fetch_client *f)
     return -1;
 }
 
+/* The call gets a copy of the address, because that may be replaced meanwhile. */
+static struct target to_source(struct arena *arena, const struct source *s)
+{
+    return to_node_at(s->node, arena_str(arena, SLICE(s->at)));
+}
+
 /* ---- fetching the log ---- */
 
 static void fetch_done(struct node_call *call);
@@ -280,7 +286,7 @@ static void fetch_send(struct metadata_fetch_client *f)
     }
     f->at = at;
     arena_reset(&q->arena);
-    q->call = (struct node_call){.to = to_node_at(f->sources[at].node, f->sources[at].at),
+    q->call = (struct node_call){.to = to_source(&q->arena, &f->sources[at]),
                                  .api_key = API_Fetch,
                                  .version_min = VERSION_MIN,
                                  .in = build_fetch_request(f),
@@ -490,7 +496,7 @@ static void start_snapshot_fetch(struct msg *msg)
         return;
     }
     in->topics.v[0].partitions.v[0].current_leader_epoch = f->sources[at].epoch;
-    p->call = (struct node_call){.to = to_node_at(f->sources[at].node, f->sources[at].at),
+    p->call = (struct node_call){.to = to_source(&p->arena, &f->sources[at]),
                                  .api_key = API_FetchSnapshot,
                                  .in = in,
                                  .arena = &p->arena,

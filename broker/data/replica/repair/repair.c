@@ -14,7 +14,6 @@ enum {
     RETRY_MAX_MS = 30000,
     SILENCE_MS = 30000, /* how long readers wait for replicas whose requests time out */
     WITHHOLD_MS = 3000,
-    SOURCE_REPAIR_MS = 3000,
     /* A leader that blocks a follower is elected again if it may have the last copy of later records. It then stays for this long. */
     REELECTED_MS = 30000,
     /* After a costly round, the back-off may grow to this multiple of the round's duration. */
@@ -31,10 +30,9 @@ struct damaged_replica {
     struct backoff backoff;
     struct round_options next;
     int64_t found_ms;
-    int64_t deposed_ms;              /* when this damage has last cost it the leadership; 0: never */
-    int64_t withholds_until_ms;      /* 0: it has withheld nothing yet */
-    int64_t waiting_since_ms;        /* for log.verification.timeout.ms */
-    int64_t awaits_sources_until_ms; /* 0: it doesn't wait for their repair */
+    int64_t deposed_ms;         /* when this damage has last cost it the leadership; 0: never */
+    int64_t withholds_until_ms; /* 0: it has withheld nothing yet */
+    int64_t waiting_since_ms;   /* for log.verification.timeout.ms */
     bool is_waiting;
     enum log_reader reader; /* who has hurried the comparison */
     int64_t hurried_ms;
@@ -44,6 +42,7 @@ struct damaged_replica {
     bool may_be_followed;  /* although it is unverified: partition_holds_back_followers() */
     int64_t contested_end; /* of the last comparison */
     enum repair_state state;
+    bool has_stalled; /* a whole round has brought no progress, and nothing has changed since it began */
     enum replica_damage reported;
     enum { REPORT_NEW, REPORT_AWAITED, REPORT_DELIVERED } delivery;
     enum repair_obstacle logged;
@@ -230,19 +229,6 @@ static void set_contradicted(struct damaged_replica *d, bool is_contradicted)
     d->is_contradicted = is_contradicted;
 }
 
-/* A destroyed header hides the good batches behind it, until that replica has repaired itself. So if another replica is damaged too,
- * records count as lost only after SOURCE_REPAIR_MS. */
-static bool awaits_repair_of_sources(struct damaged_replica *d, bool needs_them)
-{
-    const int64_t now_ms = partitions_now_ms(d->repairer->ps);
-
-    if (!needs_them)
-        d->awaits_sources_until_ms = 0;
-    else if (d->awaits_sources_until_ms == 0)
-        d->awaits_sources_until_ms = now_ms + SOURCE_REPAIR_MS;
-    return now_ms < d->awaits_sources_until_ms;
-}
-
 static void note_result(struct repairer *rr, struct damaged_replica *d, const struct round_result *result)
 {
     struct loop *loop = rr->ps->owner->loop;
@@ -255,11 +241,13 @@ static void note_result(struct repairer *rr, struct damaged_replica *d, const st
         state = REPAIR_NONE;
     else if (d->is_due_again && d->state == REPAIR_RUNNING) /* more was found meanwhile */
         state = REPAIR_RUNNING;
-    if (awaits_repair_of_sources(d, state == REPAIR_IMPOSSIBLE && result->has_damaged_source))
-        state = d->state;
+    else if (result->has_repairing_source &&
+             d->state != REPAIR_IMPOSSIBLE) /* a mere retry withdraws no report */
+        state = REPAIR_WAITING;
     log_failure(d, state, result->obstacle);
     d->state = state;
     d->next.is_retry &= !result->was_interrupted;
+    d->has_stalled = d->next.is_retry && !result->has_progressed;
     d->next.needs_all_replicas |= result->needs_all_replicas;
     d->next.holds_compaction = result->was_rewritten;
     if (result->equal_below > d->next.equal_below && !is_damaged(d->partition))
@@ -424,7 +412,7 @@ void repair_retry(struct partitions *ps, struct partition *p)
 
     if (!d)
         return;
-    d->next.is_retry = d->next.needs_all_replicas = false;
+    d->has_stalled = d->next.is_retry = d->next.needs_all_replicas = false;
     if (d->standing == STANDING_STUCK) /* a replica may have returned */
         reopen_for_readers(d);
     backoff_reset(&d->backoff);
@@ -495,6 +483,11 @@ enum repair_state partition_repair_state(const struct partition *p)
     if (p->rep.n == 0 && p->rep.role == ROLE_LEADER)
         return local_tier_may_repair(p) ? REPAIR_WAITING : REPAIR_IMPOSSIBLE;
     return p->damaged && p->damaged->state != REPAIR_NONE ? p->damaged->state : REPAIR_RUNNING;
+}
+
+bool partition_is_repairing(const struct partition *p)
+{
+    return is_damaged(p) && !(p->damaged && p->damaged->has_stalled);
 }
 
 /* Uncommitted damage stops read_committed consumers too. But the next leader may truncate it. */

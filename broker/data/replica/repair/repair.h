@@ -29,6 +29,10 @@ enum repair_state {
 
 /* log_damage() has the offsets. */
 enum repair_state partition_repair_state(const struct partition *p);
+/* True for a damaged replica until a whole round has brought no progress, and again when its damage or its metadata changes. A destroyed
+ * header hides the good batches behind it, so until then no other replica takes records for lost. A round waits for no other repair, so
+ * replicas never wait for each other. */
+bool partition_is_repairing(const struct partition *p);
 /* Turns the error of a read into the one for a consumer. Clients retry after E_KAFKA_STORAGE_ERROR, and find the next leader.
  * E_CORRUPT_MESSAGE reaches the application, so they get it only if committed records are damaged, and no repair is possible. */
 enum err partition_error_for_consumer(const struct partition *p, enum err err);

@@ -137,9 +137,11 @@ static void on_piece(struct replica_reader *reader)
     } else {
         r->generation = reader->generation;
         r->supplier = reader->piece.is_lacking ? r->supplier : reader->facts.id;
-        for (const struct replica_facts *other = r->others; other < r->others + r->repair.n_others; other++)
-            if (other->id == reader->facts.id)
+        for (struct replica_facts *other = r->others; other < r->others + r->repair.n_others; other++)
+            if (other->id == reader->facts.id) {
+                other->is_repairing |= reader->facts.is_repairing; /* this read may have found damage */
                 note_shared_history(&reader->piece, other);
+            }
         repair_supply(r->pass, &reader->piece);
         store_task_resume(&r->task);
     }
@@ -212,7 +214,7 @@ static void try_next_pass(struct repair_round *r)
     }
     r->result.may_succeed_later |= repair_may_succeed_later(&r->repair, &r->attempts);
     for (int i = 0; i < r->repair.n_others; i++)
-        r->result.has_damaged_source |= r->others[i].is_damaged;
+        r->result.has_repairing_source |= r->others[i].is_repairing;
     if (p && r->repair.own.is_damaged && r->options.n_failed >= AGREEMENT_ROUNDS && !r->result.obstacle)
         r->result.obstacle = OBSTACLE_NO_SOURCE;
     repair_next_segment(r, r->repair.offsets.end);

@@ -51,7 +51,7 @@ struct round_options {
 
 struct round_result {
     bool may_succeed_later;
-    bool has_damaged_source; /* for a segment that stays damaged */
+    bool has_repairing_source; /* for a segment that stays damaged */
     bool was_interrupted;
     bool has_progressed;
     bool was_costly;    /* a pass has failed, or the records were compared in vain */

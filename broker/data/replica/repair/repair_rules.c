@@ -190,6 +190,9 @@ static bool choose_skip(const struct repair_case *c, struct repair_attempts *a, 
 
     if (range_is_empty(skip) || c->own.id != c->leader || a->n_skips++ > 0)
         return false;
+    for (int i = 0; i < c->n_others; i++)
+        if (c->others[i].is_repairing && !range_is_empty(c->skip)) /* it may yet show these records */
+            return false;
     *order = (struct repair_order){.method = REPAIR_FILL,
                                    .offsets = c->offsets,
                                    .accepts_gaps = c->own.may_be_compacted,

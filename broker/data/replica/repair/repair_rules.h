@@ -25,6 +25,7 @@ struct replica_facts {
     bool has_answered; /* otherwise the fields below are zero */
     bool agrees;       /* it leads, or the leader has found its log to be a part of its own */
     bool is_verified, is_damaged, may_be_compacted;
+    bool is_repairing;    /* partition_is_repairing(); weir 0.2.0 never says so */
     bool has_offset;      /* the one that it was asked for */
     bool is_stuck;        /* it can't get past its end; only its leader knows that */
     bool may_take_over;   /* from the metadata: it is in the ISR or the ELR */

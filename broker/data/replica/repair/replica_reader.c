@@ -104,6 +104,7 @@ static void take_response(struct replica_reader *r, const struct ReadReplicaResp
                                       .is_verified = out->is_verified,
                                       .suspect = {out->suspect_first, out->suspect_end},
                                       .is_damaged = out->is_damaged,
+                                      .is_repairing = out->is_repairing,
                                       .may_be_compacted = out->may_be_compacted,
                                       .start = out->log_start_offset,
                                       .end = out->log_end_offset,

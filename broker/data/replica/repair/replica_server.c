@@ -13,6 +13,10 @@ static bool wants_headers_crc(const struct ReadReplicaRequest *in)
 
 static void end_read(struct served_read *read, enum err err)
 {
+    const struct partition *p =
+        err ? NULL : partition_find_loaded(read->shard->owner->partitions, &read->item.id);
+
+    read->out->is_repairing = p && partition_is_repairing(p); /* the read itself may have found damage */
     if (err || wants_headers_crc(read->in))
         log_range_drop(&read->reader.range);
     read->item.err = err;

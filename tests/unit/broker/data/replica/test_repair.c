@@ -110,23 +110,30 @@ static bool is_repaired(void *arg)
     return three_nodes_log_count(&c->nodes, 0, TR_damage_repaired) > 0;
 }
 
+static void throttle_repairs(struct cluster *c, int i, int bytes_per_second)
+{
+    enum { BROKER = 4 };
+    struct IncrementalAlterConfigsRequest *in;
+    struct arena *a = &c->nodes.requests[i].arena;
+
+    in = wire_in(&c->nodes.requests[i], API_IncrementalAlterConfigs);
+    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    in->resources.v[0].resource_type = BROKER;
+    in->resources.v[0].resource_name = SLICE(arena_printf(a, "%d", i + 1));
+    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterableConfig, in->resources.v[0].configs, 1);
+    in->resources.v[0].configs.v[0].name = SLICE("log.repair.io.max.bytes.per.second");
+    in->resources.v[0].configs.v[0].value = SLICE(arena_printf(a, "%d", bytes_per_second));
+    (void)three_nodes_request(&c->nodes, i, in);
+}
+
 /* A repair writes no more than log.repair.io.max.bytes.per.second. */
 TEST(replica_repair, a_repair_obeys_its_throttle)
 {
-    enum { BROKER = 4, BYTES_PER_SECOND = 100 };
+    enum { BYTES_PER_SECOND = 100 };
     struct cluster c;
-    struct IncrementalAlterConfigsRequest *in;
-    struct arena *a = &c.nodes.requests[0].arena;
 
     cluster_init(&c, 1, 3);
-    in = wire_in(&c.nodes.requests[0], API_IncrementalAlterConfigs);
-    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
-    in->resources.v[0].resource_type = BROKER;
-    in->resources.v[0].resource_name = SLICE("");
-    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterableConfig, in->resources.v[0].configs, 1);
-    in->resources.v[0].configs.v[0].name = SLICE("log.repair.io.max.bytes.per.second");
-    in->resources.v[0].configs.v[0].value = SLICE(arena_printf(a, "%d", BYTES_PER_SECOND));
-    (void)three_nodes_request(&c.nodes, 0, in);
+    throttle_repairs(&c, 0, BYTES_PER_SECOND);
     flip_batch(&c, 0, 2);
     start_scrub(&c, 0);
     CHECK(!sim_run(c.nodes.sim, is_repaired, &c, (int64_t)c.len / BYTES_PER_SECOND * NS_PER_S));
@@ -196,18 +203,26 @@ TEST(replica_repair, consumers_retry_until_no_replica_can_have_the_batch)
     three_nodes_drop(&c.nodes);
 }
 
+/* Node 0 lacks batch 2. Node 1 has it behind a destroyed header, and its repair takes over 10 s. */
+static void hide_last_copy(struct cluster *c)
+{
+    enum { LENGTH_AT = 8 };
+
+    cluster_init(c, 3, 2);
+    flip_batch(c, 0, 2);
+    CHECK_OK(sim_file_flip(c->nodes.sim, 2, SEGMENT, LENGTH_AT, 8));
+    three_nodes_dial(&c->nodes);
+    throttle_repairs(c, 1, 10);
+}
+
 /* A destroyed header hides the good batches behind it until that replica is repaired. Nobody is told meanwhile that no replica has them. */
 TEST(replica_repair, batches_behind_the_damage_of_another_replica_are_not_taken_for_lost)
 {
-    enum { LENGTH_AT = 8 };
     struct cluster c;
 
-    cluster_init(&c, 3, 2);
-    flip_batch(&c, 0, 2);
-    CHECK_OK(sim_file_flip(c.nodes.sim, 2, SEGMENT, LENGTH_AT, 8));
-    sim_disk_slow(c.nodes.sim, 2, "/data/0/t-0", 60 * NS_PER_MS, SIM_FOREVER);
+    hide_last_copy(&c);
     start_scrub(&c, 0);
-    CHECK(sim_run(c.nodes.sim, is_repaired, &c, WAIT_MS * NS_PER_MS));
+    CHECK(sim_run(c.nodes.sim, is_repaired, &c, 3 * WAIT_MS * NS_PER_MS));
     CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_damage_unrepairable), 0);
     three_nodes_drop(&c.nodes);
 }
@@ -281,6 +296,22 @@ static void scrub(struct cluster *c, int8_t action, int64_t last)
     out = three_nodes_request(&c->nodes, 0, in);
     CHECK_EQ(out->error_code, 0);
     three_nodes_run(&c->nodes, 3000);
+}
+
+/* The operator's permission gives up no records that another replica's running repair brings back. */
+TEST(replica_repair, a_skip_waits_for_the_repair_of_another_replica)
+{
+    struct cluster c;
+
+    hide_last_copy(&c);
+    start_scrub(&c, 1); /* first, so that node 0 stays the leader */
+    three_nodes_run(&c.nodes, 1000);
+    start_scrub(&c, 0);
+    three_nodes_run(&c.nodes, 2000);
+    scrub(&c, SCRUB_SKIP, 2);
+    CHECK(sim_run(c.nodes.sim, is_repaired, &c, 3 * WAIT_MS * NS_PER_MS));
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_damage_skipped), 0);
+    three_nodes_drop(&c.nodes);
 }
 
 /* The permission to skip offsets is used once. Damage that is found there later needs a new one. */

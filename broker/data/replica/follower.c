@@ -63,8 +63,7 @@ bool follower_must_flush(const struct partition *p)
 /* The controller keeps the old replica if the new one isn't whole. So it must learn of that before this fetch. */
 bool follower_must_report(const struct partition *p)
 {
-    return move_is_joining(p) && move_is_balancers_copy(p) && log_end(p->log) >= p->follower.leader_hw &&
-           repair_has_pending_report(p);
+    return move_is_joining(p) && log_end(p->log) >= p->follower.leader_hw && repair_has_pending_report(p);
 }
 
 bool follower_agrees_with_leader(const struct partition *p)

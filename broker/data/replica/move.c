@@ -21,7 +21,8 @@ void move_apply_metadata(struct partition *p, const struct image_topic *topic,
     const struct record_partition *r = &record.partition;
 
     partition_record(topic, ip, &record);
-    m->is_joining = ids_has(r->adding, p->rep.self) && !ids_has(r->isr, p->rep.self);
+    m->is_adding = ids_has(r->adding, p->rep.self);
+    m->is_joining = m->is_adding && !ids_has(r->isr, p->rep.self);
     m->target = own_move_find(p->all->owner->image, r) ? r->adding.v[0] : -1;
     m->is_throttled = m->target >= 0 && !ids_has(r->isr, m->target);
     if (m->target != old_target)
@@ -56,9 +57,9 @@ bool move_is_joining(const struct partition *p)
     return p->move.is_joining;
 }
 
-bool move_is_balancers_copy(const struct partition *p)
+bool move_is_adding(const struct partition *p)
 {
-    return p->move.target == p->rep.self;
+    return p->move.is_adding;
 }
 
 bool partition_is_backlog(const struct partition *p, int32_t follower, int64_t offset)

@@ -96,7 +96,7 @@ struct partition_move {
     /* ---- move.c's own ---- */
     int64_t backlog_end; /* INT64_MAX: not known yet */
     int32_t target;      /* of the balancer's move; -1: there is none */
-    bool is_throttled, is_joining;
+    bool is_throttled, is_adding, is_joining;
 };
 
 struct loop_leaderless {
@@ -273,4 +273,4 @@ int32_t move_limit_min_isr(const struct image_topic *topic, const struct image_p
 void move_note_leader_end(struct partition *p, int64_t end);
 /* A reassignment adds this replica, and it isn't in the ISR. */
 bool move_is_joining(const struct partition *p);
-bool move_is_balancers_copy(const struct partition *p); /* a move of the balancer adds this replica */
+bool move_is_adding(const struct partition *p); /* a reassignment adds this replica */

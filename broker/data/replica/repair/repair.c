@@ -368,10 +368,10 @@ void repair_forget(struct partitions *ps, struct partition *p)
     p->damaged = NULL;
 }
 
-/* A suspect copy must not end the balancer's move: the old replica may be the one with the right batches. */
+/* A suspect copy must not end a reassignment: the old replica may be the one with the right batches. */
 static bool is_confirmed(const struct partition *p)
 {
-    return log_is_verified(p->log) && !(move_is_balancers_copy(p) && has_suspect_batches(p));
+    return log_is_verified(p->log) && !(move_is_adding(p) && has_suspect_batches(p));
 }
 
 /* Reports the replica's state, and frees the struct if there is nothing left to do. */

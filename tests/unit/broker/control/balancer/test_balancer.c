@@ -130,7 +130,7 @@ static void cut_target_from_voters(struct world *w, int64_t ms)
 }
 
 /* Broker 3 will get suspect batches in a single fetch. They stay suspect while broker 2 can't be asked. */
-static void prepare_suspect_copy(struct world *w)
+static void prepare_suspect_copy(struct world *w, bool by_operator)
 {
     /* After its first batch, the copy waits for all windows. */
     const char *sets[] = {"balancer.interval.ms=500", "balancer.mode=on", "replication.quota.window.num=99"};
@@ -140,7 +140,8 @@ static void prepare_suspect_copy(struct world *w)
     three_nodes_set(&w->nodes, "retention.ms", "-1");
     produce(w, 3);
     CHECK_EQ(set_for(w, "", "balancer.bytes.per.second", "1"), 0);
-    begin_to_empty(w, "1");
+    if (!by_operator)
+        begin_to_empty(w, "1");
     sim_partition_port(w->nodes.sim, 2, N, WEIR_NODE_PORT);
     three_nodes_run(&w->nodes, 10000);
     produce(w, 1);
@@ -152,14 +153,18 @@ static void prepare_suspect_copy(struct world *w)
         cut_target_from_voters(w, 3000);
     CHECK(!has_copied_all(&w->nodes));
     CHECK_EQ(set_for(w, "", "balancer.bytes.per.second", "9223372036854775807"), 0);
+    if (by_operator)
+        CHECK_EQ(three_nodes_reassign(&w->nodes, 0, (struct ids){(int32_t[]){3, 2}, 2}), 0);
 }
 
+static const bool BY_OPERATOR[] = {false, true};
+
 /* A copy becomes suspect with its last fetch, and the heartbeat that says so is late. The old replica stays until the copy is confirmed. */
-TEST(balancer, a_late_report_does_not_cost_the_old_replica)
+TEST_EACH(balancer, a_late_report_does_not_cost_the_old_replica, BY_OPERATOR)
 {
     struct world w;
 
-    prepare_suspect_copy(&w);
+    prepare_suspect_copy(&w, *row);
     CHECK(sim_run(w.nodes.sim, has_copied_all, &w.nodes, 20 * NS_PER_S));
     cut_target_from_voters(&w, 300);
     CHECK(is_moving(&w));
@@ -215,7 +220,7 @@ TEST(balancer, a_late_report_does_not_hold_up_a_stop)
 {
     struct world w;
 
-    prepare_suspect_copy(&w);
+    prepare_suspect_copy(&w, false);
     CHECK(sim_run(w.nodes.sim, has_copied_all, &w.nodes, 20 * NS_PER_S));
     sim_partition_port(w.nodes.sim, 3, N, WEIR_NODE_CONTROL_PORT);
     three_nodes_stop(&w.nodes, 2);

@@ -245,16 +245,21 @@ static int effective_min_isr(const struct changer *c, const struct change *ch)
     return c->min_isr < ch->replicas.n ? c->min_isr : ch->replicas.n;
 }
 
-/* One whole replica beside damaged ones isn't enough: its disk may be the next to fail. */
+/* One whole replica beside damaged ones isn't enough: its disk may be the next to fail. Only a new replica reports suspect batches.
+ * It has copied them, so all others that stay may have them too. */
 static bool are_enough_whole(const struct changer *c, const struct change *ch, struct ids staying,
                              bool must_be_verified)
 {
     const struct broker_health *a = c->out->rules->health;
     int whole = 0;
 
-    for (int i = 0; i < staying.n; i++)
-        whole += health_is_whole(a, &ch->old, staying.v[i]) &&
-                 !(must_be_verified && health_is_unverified(a, &ch->old, staying.v[i]));
+    for (const int32_t *id = staying.v; id < staying.v + staying.n; id++) {
+        const bool is_unverified = must_be_verified && health_is_unverified(a, &ch->old, *id);
+
+        if (is_unverified && ids_has(ch->old.adding, *id))
+            return false;
+        whole += health_is_whole(a, &ch->old, *id) && !is_unverified;
+    }
     return whole == staying.n || (whole >= 2 && whole >= c->min_isr);
 }
 
@@ -285,7 +290,7 @@ static bool is_bad_exchange(const struct changer *c, const struct change *ch)
         !own_move_find(c->tip, &ch->old))
         return false;
     const int32_t from = ch->removing.v[0], to = ch->adding.v[0];
-    bool is_worse = !health_is_whole(a, &ch->old, to) || health_is_unverified(a, &ch->old, to);
+    bool is_worse = !health_is_whole(a, &ch->old, to);
     for (int i = 0; i < ch->isr.n; i++) /* each may lead next, and then rule 2 applies */
         is_worse |= changer_health(c, ch, to, ch->isr.v[i]) > changer_health(c, ch, ch->isr.v[i], NOBODY);
     return is_worse && ids_has(ch->isr, from);

@@ -329,23 +329,43 @@ TEST(give_way, verified_replicas_are_elected_first)
 
 static const char *const NOT_WHOLE[] = {"D", "U"};
 
-/* A reassignment removes no replica while one of the two that stay is damaged or unverified. It ends when that is over. */
-TEST_EACH(give_way, a_move_waits_for_whole_replicas, NOT_WHOLE)
+static void reassign(struct cluster *c, int32_t *replicas, int n)
 {
-    struct AlterPartitionReassignmentsRequest_ReassignablePartition move = {
-        .replicas = {(int32_t[]){1, 2}, 2}};
+    struct AlterPartitionReassignmentsRequest_ReassignablePartition move = {.replicas = {replicas, n}};
     struct AlterPartitionReassignmentsRequest_ReassignableTopic topic = {.name = SLICE("t"),
                                                                          .partitions = {&move, 1}};
     struct AlterPartitionReassignmentsRequest req = {.allow_replication_factor_change = true,
                                                      .topics = {&topic, 1}};
+
+    cluster_call(c, decide_alter_reassignments, &req, &(struct AlterPartitionReassignmentsResponse){0}, 1);
+}
+
+/* A reassignment removes no replica while one of the two that stay is damaged or unverified. It ends when that is over. */
+TEST_EACH(give_way, a_move_waits_for_whole_replicas, NOT_WHOLE)
+{
     struct cluster c;
 
     start(&c, "3");
     report(&c, 2, *row);
-    cluster_call(&c, decide_alter_reassignments, &req, &(struct AlterPartitionReassignmentsResponse){0}, 1);
+    reassign(&c, (int32_t[]){1, 2}, 2);
     CHECK_STR(give_way(&c), "1 2 3/1 2 3 L1 E0 removing 3");
     report(&c, 2, "");
     CHECK_STR(give_way(&c), "1 2/1 2 L1 E1");
+    cluster_stop(&c);
+}
+
+/* A reassignment waits for an unverified new replica, even if the two others that stay report nothing. */
+TEST(give_way, a_move_waits_until_the_new_replica_is_verified)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    reassign(&c, (int32_t[]){1, 2, 4}, 3);
+    report(&c, 4, "U");
+    CHECK_OK(cluster_propose(&c, "1234"));
+    CHECK(strstr(give_way(&c), "removing 3"));
+    report(&c, 4, "");
+    CHECK_STR(give_way(&c), "1 2 4/1 2 4 L1 E1");
     cluster_stop(&c);
 }
 

@@ -203,7 +203,7 @@ TEST(balancer, a_wait_does_not_count_for_a_newer_report)
 {
     struct world w = {0};
 
-    prepare_suspect_copy(&w);
+    prepare_suspect_copy(&w, false);
     CHECK(sim_run(w.nodes.sim, has_copied_all, &w.nodes, 20 * NS_PER_S));
     sim_partition_port(w.nodes.sim, 3, N, WEIR_NODE_CONTROL_PORT);
     three_nodes_run(&w.nodes, 200);

@@ -2,15 +2,17 @@
 import json
 import random
 import shutil
+from types import SimpleNamespace
 
 import pytest
 from confluent_kafka import OFFSET_BEGINNING, TopicPartition
 
+from bucket.buckets import FileBucket, await_point
 from harness import clients
 from harness.cluster import Cluster
 from harness.node import WEIR, Node
 from harness.process import Process
-from sql.support import RunningQuery, create_topic, query, sql_status
+from sql.support import Record, RunningQuery, create_topic, produce, query, sql_status
 
 PARTITIONS = 3
 FEW_PARTITIONS = ["transaction.state.log.num.partitions=3"]
@@ -105,6 +107,45 @@ def test_second_process_fences_the_first(node, tmp_path):
     assert first.wait() == 1 and "fenced" in first.output()
     shop.check_results(second)
     second.stop()
+
+
+def test_queries_outlast_their_only_bootstrap_server(tmp_path):
+    cluster = Cluster(tmp_path, settings=FEW_PARTITIONS).start()
+    shop = Shop(cluster, tmp_path, replicas=3)
+    shop.bootstrap = cluster.nodes[0].bootstrap
+    process = shop.start_queries("queries")
+    shop.check_results(process)
+    cluster.nodes[0].kill()
+    shop.check_results(process)
+    assert "the id of" not in process.output()
+    process.stop()
+    cluster.stop()
+
+
+def test_a_query_continues_with_a_restored_input_but_not_with_a_new_one(tmp_path):
+    """Both have a new id, and the same last record."""
+    def count_until(n):
+        process.start().wait_for_output("the topic totals")
+        process.wait_until("it has counted all orders", lambda: [row["n"] for row in query(node, "SELECT * FROM latest('totals')")] == [n])
+        process.stop()
+
+    bucket = FileBucket(tmp_path / "bucket")
+    node = Node(tmp_path / "node", [*FEW_PARTITIONS, f"bucket.url=file://{bucket.path}", "backup.interval.ms=2000", "log.retention.ms=-1"]).start()
+    order = Record({"customer": 1, "total": 50}, timestamp=1700000000123)
+    (tmp_path / "shop.sql").write_text(QUERIES)
+    process = Process(tmp_path / "queries", [WEIR, "sql", "--bootstrap-server", node.bootstrap, "--file", tmp_path / "shop.sql",
+                                             "--state-dir", tmp_path / "state"])
+    create_topic(node, "orders", [order])
+    count_until(1)
+    await_point(bucket, SimpleNamespace(id=node.weir("cluster cluster-id").stdout.split()[-1]))
+    node.weir("topics --delete --topic orders")
+    node.weir("restore --topic orders --yes", "--bucket", f"file://{bucket.path}")
+    produce(node, "orders", [order])
+    count_until(2)
+    node.weir("topics --delete --topic orders")
+    create_topic(node, "orders", [order] * 3)
+    assert process.start().wait() == 1 and "created again" in process.output()
+    node.stop()
 
 
 def test_status_shows_the_lag_of_a_stopped_file(node, tmp_path):

@@ -182,13 +182,12 @@ bool sql_fail_kafka(struct sql_error *e, rd_kafka_resp_err_t err, const char *fm
 }
 
 /* Ctrl-C can't end a request of librdkafka, so attempts are short. They grow, so that a slow broker gets enough time. */
-static int attempt_ms(int64_t began_us)
+int sql_attempt_ms(int64_t began_us)
 {
     return FIRST_ATTEMPT_MS + (int)((console_now_us() - began_us) / 1000 / 8);
 }
 
-/* Call it after an attempt has failed with `e`. It backs off, and may replace the error. */
-static bool should_retry(struct sql_cluster *c, int64_t began_us, struct sql_error *e)
+bool sql_should_retry(struct sql_cluster *c, int64_t began_us, struct sql_error *e)
 {
     sql_cluster_wait(c, e->retriable ? BACK_OFF_MS : 0);
     if (sql_cluster_is_interrupted(c))
@@ -224,7 +223,8 @@ static const struct rd_kafka_metadata *fetch_metadata(struct sql_cluster *c, con
     const struct rd_kafka_metadata *m = NULL;
 
     do {
-        rd_kafka_resp_err_t err = rd_kafka_metadata(c->console->rk, !name, topic, &m, attempt_ms(began_us));
+        rd_kafka_resp_err_t err =
+            rd_kafka_metadata(c->console->rk, !name, topic, &m, sql_attempt_ms(began_us));
 
         if (!err) {
             if (!c->is_fork)
@@ -238,7 +238,7 @@ static const struct rd_kafka_metadata *fetch_metadata(struct sql_cluster *c, con
         }
         m = NULL;
         sql_fail_kafka(e, err, "%s can't be read", name ? name : "the list of topics");
-    } while (should_retry(c, began_us, e));
+    } while (sql_should_retry(c, began_us, e));
     if (topic)
         rd_kafka_topic_destroy(topic);
     return m;
@@ -338,11 +338,11 @@ bool sql_cluster_find_offsets(struct sql_cluster *c, const char *topic, int32_t 
     rd_kafka_resp_err_t err;
 
     while (partitions > 0 &&
-           (err = list_offsets(c, topic, partitions, time_ms, attempt_ms(began_us), offsets))) {
+           (err = list_offsets(c, topic, partitions, time_ms, sql_attempt_ms(began_us), offsets))) {
         if (sql_cluster_is_interrupted(c))
             return sql_fail_interrupted(e);
         explain_missing_offsets(c, topic, err, began_us, &failure);
-        if (!should_retry(c, began_us, &failure)) {
+        if (!sql_should_retry(c, began_us, &failure)) {
             *e = failure;
             return false;
         }

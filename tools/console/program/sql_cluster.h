@@ -14,6 +14,7 @@ struct sql_cluster {
     struct console *console; /* its client sends metadata and admin requests */
     rd_kafka_conf_t *conf;
     struct bytes brokers; /* their addresses in the latest metadata, with commas and a NUL */
+    uint32_t id_failures; /* chooses the broker that is asked for the ids of topics */
     int64_t timeout_us;   /* how long a statement waits for an unavailable broker */
     int arrivals;         /* an eventfd, which librdkafka writes when a reader's queue is no longer empty */
     bool is_fork; /* it shares `conf` and the console's client and heap, and changes nothing in the console */
@@ -33,6 +34,9 @@ bool sql_fail_kafka(struct sql_error *e, rd_kafka_resp_err_t err, const char *fm
 /* Fails with "can't", the action, the name and the reason. The error is retriable unless it is known to last. `text` is the broker's, or NULL. */
 bool sql_fail_request(struct sql_cluster *c, struct sql_error *e, const char *action, const char *name,
                       rd_kafka_resp_err_t err, const char *text);
+int sql_attempt_ms(int64_t began_us); /* the timeout of the next attempt */
+/* Call it after an attempt has failed with `e`. It backs off, and may replace the error. */
+bool sql_should_retry(struct sql_cluster *c, int64_t began_us, struct sql_error *e);
 void sql_close_group_client(struct sql_cluster *c);
 bool sql_is_denial(rd_kafka_resp_err_t err);
 bool sql_is_unknown_partition(rd_kafka_resp_err_t err); /* or an unknown topic */

@@ -1,18 +1,35 @@
-/* The ids of topics, for tools/sql/common/cluster.h. librdkafka tells them only since 2.3, so weir's own client asks. All handles take
- * turns with one client. It isn't that of the registry, so a slow registry delays no check of an id. */
+/* The ids of topics, for tools/sql/common/cluster.h. librdkafka tells them only since 2.3, so weir's own client asks the brokers that
+ * librdkafka knows. All handles share one client, and each waits only for its own request. */
+#include "base/check.h"
+#include "base/text.h"
+#include "base/time.h"
 #include "tools/client/session.h"
 #include "tools/console/program/sql_cluster.h"
 #include "tools/console/program/tool.h"
 #include <pthread.h>
+#include <semaphore.h>
 #include <signal.h>
 
-enum { TURN_WAIT_MS = 2, BACK_OFF_MS = 100 };
+enum {
+    REFUSED_BACK_OFF_MS = 10000,
+    RESTORED_EPOCH_MIN = 1000, /* a restore adds this to the leader epochs: LOST_EPOCHS in bucket/restore */
+};
 
-static pthread_mutex_t turn_lock = PTHREAD_MUTEX_INITIALIZER;
+static pthread_mutex_t open_lock = PTHREAD_MUTEX_INITIALIZER;
+static _Atomic int64_t refused_until_ms;
+
+struct request {
+    struct msg msg;
+    struct client *client;
+    struct client_call call;
+    bool is_refused; /* trying again won't help */
+    sem_t done;
+};
 
 /* NULL: weir's client doesn't accept the user's settings. */
 static struct tool *get_client(struct console *c)
 {
+    (void)pthread_mutex_lock(&open_lock);
     if (!c->id_client) {
         sigset_t blocked; /* the client changes this for its thread */
 
@@ -22,6 +39,7 @@ static struct tool *get_client(struct console *c)
         (void)session_begin(c->id_client);
         (void)pthread_sigmask(SIG_SETMASK, &blocked, NULL);
     }
+    (void)pthread_mutex_unlock(&open_lock);
     return c->id_client->ended ? NULL : c->id_client;
 }
 
@@ -32,65 +50,108 @@ void console_close_id_client(struct console *c, int exit_code)
     heap_free(c->heap, c->id_client);
 }
 
-static bool read_id(const struct client_call *call, struct uuid *id)
-{
-    const struct MetadataResponse *m = call->out;
+/* ---- the client's loop ---- */
 
-    if (call->err || m->topics.n != 1)
-        return false;
-    *id = m->topics.v[0].topic_id;
-    return true;
+static void on_response(struct client_call *call)
+{
+    struct request *r = container_of(call, struct request, call);
+
+    r->is_refused = call->err == E_UNSUPPORTED_VERSION ||
+                    (call->connect_error && connect_problem_is_lasting(call->connect_error->problem));
+    ASSERT(sem_post(&r->done) == 0);
 }
 
-/* False: a broker hasn't responded, or two disagree. */
-static bool ask_brokers(struct tool *t, const char *topic, enum sql_brokers asked, struct uuid *id)
+static void send_on_loop(struct msg *msg)
+{
+    struct request *r = container_of(msg, struct request, msg);
+
+    r->call.done = on_response;
+    client_send(r->client, &r->call);
+}
+
+/* ---- the thread of a handle ---- */
+
+static struct sql_topic_id read_id(const struct MetadataResponse_MetadataResponseTopic *t)
+{
+    struct sql_topic_id id = {.uuid = t->topic_id, .may_be_restored = t->partitions.n == 0};
+
+    for (int i = 0; i < t->partitions.n; i++)
+        id.may_be_restored |= t->partitions.v[i].leader_epoch >= RESTORED_EPOCH_MIN;
+    return id;
+}
+
+/* False: the broker hasn't responded. A login that only librdkafka manages must stop no query, so a refusal gives the id zero. */
+static bool ask_broker(struct sql_cluster *c, struct arena *a, struct slice address, const char *topic,
+                       int64_t began_us, struct sql_topic_id *id)
 {
     struct MetadataRequest_MetadataRequestTopic wanted = {.name = SLICE(topic)};
     const struct MetadataRequest in = {.topics = {&wanted, 1}};
-    VECTOR(const struct client_call *) calls = {0};
-    struct uuid other;
+    struct tool *t = get_client(c->console);
+    struct slice host;
+    uint16_t port;
 
-    session_reset_arena(t);
-    const struct client_call *first = session_try(t, client_any(), API_Metadata, &in);
-    const struct MetadataResponse *m = first->out;
+    *id = (struct sql_topic_id){0};
+    if (!t || sql_cluster_monotonic_ms(c) < refused_until_ms || !client_parse_address(address, &host, &port))
+        return true;
 
-    if (!read_id(first, id))
+    struct request r = {.client = t->client};
+
+    client_call_init(&r.call, API_Metadata, client_address(host, port), &in, a);
+    r.call.timeout_ns = sql_attempt_ms(began_us) * NS_PER_MS;
+    ASSERT(sem_init(&r.done, 0, 0) == 0);
+    loop_post(t->net, &r.msg, send_on_loop);
+    while (sem_wait(&r.done) != 0) /* a signal interrupts it */
+        continue;
+    (void)sem_destroy(&r.done);
+
+    const struct MetadataResponse *m = r.call.out;
+
+    if (r.is_refused)
+        refused_until_ms = sql_cluster_monotonic_ms(c) + REFUSED_BACK_OFF_MS;
+    if (m && m->topics.n == 1)
+        *id = read_id(m->topics.v);
+    return m || r.is_refused;
+}
+
+/* False: a broker hasn't responded, or two disagree. */
+static bool ask_brokers(struct sql_cluster *c, const char *topic, enum sql_brokers asked, int64_t began_us,
+                        struct sql_topic_id *id)
+{
+    VECTOR(struct slice) addresses = {0};
+    struct sql_topic_id other;
+    struct arena a;
+
+    if (c->brokers.len == 0)
         return false;
-    for (int i = 0; asked == SQL_ALL_BROKERS && i < m->brokers.n; i++) {
-        const struct MetadataResponse_MetadataResponseBroker *b = &m->brokers.v[i];
+    arena_init(&a, c->console->heap, SIZE_MAX);
+    for (struct slice rest = slice_of(c->brokers.p, c->brokers.len - 1), one; slice_cut(&rest, ',', &one);)
+        *vector_add(&a, &addresses) = one;
 
-        session_set_node_address(t, b->node_id, b->host, (uint16_t)b->port);
-        *vector_add(session_arena(t), &calls) =
-            session_queue_call(t, client_node(b->node_id), API_Metadata, &in);
-    }
-    session_wait(t);
-    for (int i = 0; i < calls.n; i++)
-        if (!read_id(calls.v[i], &other) || !uuid_eq(other, *id))
-            return false;
-    return true;
+    bool ok = ask_broker(c, &a, addresses.v[c->id_failures % addresses.n], topic, began_us, id);
+
+    for (int i = 0; ok && asked == SQL_ALL_BROKERS && i < addresses.n; i++)
+        ok = ask_broker(c, &a, addresses.v[i], topic, began_us, &other) && uuid_eq(other.uuid, id->uuid);
+    c->id_failures += !ok;
+    arena_drop(&a);
+    return ok;
 }
 
 bool sql_cluster_find_topic_id(struct sql_cluster *c, const char *topic, enum sql_brokers asked,
-                               struct uuid *id, struct sql_error *e)
+                               struct sql_topic_id *id, struct sql_error *e)
 {
-    const int64_t deadline_us = console_now_us() + c->timeout_us;
+    const int64_t began_us = console_now_us();
+    struct sql_error failure;
+    int32_t partitions; /* counting them updates c->brokers */
 
-    *id = (struct uuid){0};
-    do {
-        const bool has_turn =
-            pthread_mutex_trylock(&turn_lock) == 0; /* a wait for a lock can't be interrupted */
-
-        if (has_turn) {
-            struct tool *t = get_client(c->console);
-            const bool is_done = !t || ask_brokers(t, topic, asked, id);
-
-            (void)pthread_mutex_unlock(&turn_lock);
-            if (is_done)
-                return true;
+    if (c->brokers.len == 0 && !sql_cluster_count_partitions(c, topic, &partitions, e))
+        return false;
+    while (!ask_brokers(c, topic, asked, began_us, id)) {
+        sql_fail_kafka(&failure, RD_KAFKA_RESP_ERR__TIMED_OUT, "the id of %s can't be read", topic);
+        if (!sql_should_retry(c, began_us, &failure) ||
+            !sql_cluster_count_partitions(c, topic, &partitions, &failure)) {
+            *e = failure;
+            return false;
         }
-        if (!sql_cluster_sleep_until(c,
-                                     sql_cluster_monotonic_ms(c) + (has_turn ? BACK_OFF_MS : TURN_WAIT_MS)))
-            return sql_fail_interrupted(e);
-    } while (console_now_us() < deadline_us);
-    return sql_fail_kafka(e, RD_KAFKA_RESP_ERR__TIMED_OUT, "the id of %s can't be read", topic);
+    }
+    return true;
 }

@@ -39,11 +39,15 @@ bool sql_cluster_list_topics(struct sql_cluster *c, struct arena *a, struct sql_
 /* Sets *partitions to 0 if there is no such topic. */
 bool sql_cluster_count_partitions(struct sql_cluster *c, const char *topic, int32_t *partitions,
                                   struct sql_error *e);
+struct sql_topic_id {
+    struct uuid uuid;
+    bool may_be_restored; /* `weir restore` gives a topic a new id. False: it hasn't made this topic */
+};
 /* The id is zero if there is no such topic, or if the cluster tells no ids. A broker may lag, so SQL_ALL_BROKERS waits until all that are
  * alive agree. None of them serves an earlier topic of that name afterwards. */
 enum sql_brokers { SQL_ANY_BROKER, SQL_ALL_BROKERS };
 bool sql_cluster_find_topic_id(struct sql_cluster *c, const char *topic, enum sql_brokers asked,
-                               struct uuid *id, struct sql_error *e);
+                               struct sql_topic_id *id, struct sql_error *e);
 /* Succeeds if the topic exists already. replicas -1: the cluster's default. */
 bool sql_cluster_create_topic(struct sql_cluster *c, const struct sql_topic *topic,
                               const struct properties *settings, struct sql_error *e);

@@ -57,8 +57,8 @@ struct follower {
     struct bytes key, packed;
     struct once_ranges unread, checked;
     int64_t checked_ms;
-    int n_behind;         /* partitions that haven't reached the ends of `checked` */
-    struct uuid topic_id; /* from before the first read */
+    int n_behind;                 /* partitions that haven't reached the ends of `checked` */
+    struct sql_topic_id topic_id; /* from before the first read */
     struct sql_error error;
 };
 
@@ -73,7 +73,7 @@ static bool open_follower(struct follower *f)
     f->row = arena_alloc(&f->arena, n_slots * sizeof(*f->row));
     f->checked_ms = sql_cluster_monotonic_ms(c->cluster);
     if (!sql_cluster_find_topic_id(c->cluster, c->source->topic, SQL_ALL_BROKERS, &f->topic_id, &f->error) ||
-        uuid_is_zero(f->topic_id) ||
+        uuid_is_zero(f->topic_id.uuid) ||
         !once_ranges_find(c->cluster, &f->arena, c->source->topic, &f->checked, &f->error))
         return false;
     c->total = once_ranges_size(&f->checked);
@@ -91,12 +91,12 @@ static bool check_topic(struct follower *f)
 {
     struct once_copy *c = f->copy;
     struct once_ranges now;
-    struct uuid id;
+    struct sql_topic_id id;
 
     c->active_ms = f->checked_ms = sql_cluster_monotonic_ms(c->cluster);
     if (!once_ranges_find(c->cluster, &f->scratch, c->source->topic, &now, &f->error) ||
         !sql_cluster_find_topic_id(c->cluster, c->source->topic, SQL_ANY_BROKER, &id, &f->error) ||
-        !uuid_eq(id, f->topic_id) || now.n != f->checked.n)
+        !uuid_eq(id.uuid, f->topic_id.uuid) || now.n != f->checked.n)
         return false;
     for (int32_t i = 0; i < now.n; i++) {
         if (now.v[i].end < f->checked.v[i].end || now.v[i].start < f->checked.v[i].start)

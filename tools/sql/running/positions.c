@@ -1,10 +1,11 @@
 /* Partition P of input I has the row "#position I P". Its value is next_offset and last_offset in decimal, and last_hash in hex, with blanks between
- * them. */
+ * them. The row "#topic I" has the id of their topic, in base64url. It is missing if no id was ever known. */
 #include "tools/sql/running/positions.h"
 #include <inttypes.h>
 #include <stdio.h>
 
 #define POSITION_KEY "#position %d %d"
+#define TOPIC_KEY    "#topic %d"
 
 static bool fail_replaced(const struct sql_store *s, const char *topic, struct sql_error *e)
 {
@@ -14,7 +15,55 @@ static bool fail_replaced(const struct sql_store *s, const char *topic, struct s
                                    topic);
 }
 
-/* Older versions of librdkafka don't tell a topic's id. So the last record that was read in each partition identifies the topic. */
+static bool load_id(struct sql_store *s, struct arena *a, int input, struct uuid *id, struct sql_error *e)
+{
+    const char *text;
+
+    *id = (struct uuid){0};
+    return sql_store_get(s, a, arena_printf(a, TOPIC_KEY, input), &text, e) &&
+           (!text || uuid_parse(SLICE(text), id) ||
+            sql_store_fail_for_good(s, e, "the state has an invalid topic id"));
+}
+
+bool sql_positions_find_id(struct sql_store *s, struct arena *a, int input, const char *topic,
+                           const struct sql_positions *positions, struct uuid *id, struct sql_error *e)
+{
+    struct sql_topic_id now;
+    struct uuid stored;
+
+    if (!load_id(s, a, input, &stored, e) ||
+        !sql_cluster_find_topic_id(s->cluster, topic, SQL_ANY_BROKER, &now, e))
+        return false;
+    *id = now.uuid;
+    if (uuid_is_zero(stored) || uuid_is_zero(*id) || uuid_eq(stored, *id) || now.may_be_restored)
+        return true;
+    for (int i = 0; i < positions->n; i++)
+        if (positions->v[i].next_offset > 0)
+            return fail_replaced(s, topic, e);
+    return true;
+}
+
+bool sql_positions_confirm_id(struct sql_store *s, struct arena *a, int input, const char *topic,
+                              struct uuid id, struct sql_error *e)
+{
+    struct sql_topic_id now;
+    struct uuid stored;
+    char text[UUID_TEXT_LEN + 1];
+
+    if (!load_id(s, a, input, &stored, e) ||
+        !sql_cluster_find_topic_id(s->cluster, topic, SQL_ANY_BROKER, &now, e))
+        return false;
+    if (!uuid_is_zero(now.uuid) && !uuid_eq(now.uuid, id)) {
+        sql_fail(e, "the topic %s has a new id", topic);
+        e->retriable = true; /* the next start decides, from what is committed */
+        return false;
+    }
+    uuid_text(id, text);
+    return uuid_is_zero(id) || uuid_eq(stored, id) ||
+           sql_store_put(s, arena_printf(a, TOPIC_KEY, input), text, e);
+}
+
+/* Where ids can't decide, the last record that was read in each partition identifies the topic. */
 static bool check_last_records(struct sql_store *s, const char *topic, const struct sql_positions *positions,
                                const struct sql_range *ranges, struct sql_error *e)
 {

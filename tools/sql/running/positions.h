@@ -1,4 +1,7 @@
-/* Keeps the positions of a persistent query in its store, and checks that it can continue from them. */
+/* Keeps the positions of a persistent query in its store, and checks that it can continue from them.
+ *
+ * Always: positions belong to one topic id. They pass to another only if they are all 0, or if that topic may be restored.
+ *         Then, and where an id is unknown, only sql_positions_check() can tell the topics apart. */
 #pragma once
 #include "tools/sql/running/merge.h"
 #include "tools/sql/running/store.h"
@@ -11,3 +14,9 @@ bool sql_positions_save(struct sql_store *s, struct arena *a, int input, const s
 /* Fails if the topic has been replaced, or has lost unread records. */
 bool sql_positions_check(struct sql_store *s, struct arena *a, const char *topic,
                          const struct sql_positions *positions, struct sql_error *e);
+/* Call it before the topic is read or checked. Sets *id to the topic's, and fails if the positions belong to another. */
+bool sql_positions_find_id(struct sql_store *s, struct arena *a, int input, const char *topic,
+                           const struct sql_positions *positions, struct uuid *id, struct sql_error *e);
+/* Call it before each commit of positions. Puts that id, or fails with a retriable error if the topic has another by now. */
+bool sql_positions_confirm_id(struct sql_store *s, struct arena *a, int input, const char *topic,
+                              struct uuid id, struct sql_error *e);

@@ -41,6 +41,7 @@ struct run {
     struct sql_sink sink;
     struct sql_processing_log log;
     struct sql_positions *saved; /* for each input */
+    struct uuid *topic_ids;      /* likewise, from before the first read */
     int64_t commit_due_ms, owner_due_ms, lag_notice_due_ms, problem_notice_due_ms;
     int64_t watched_ms; /* when check_inputs_after_pause() last ran */
     int64_t stepped_ms; /* when it last read, or started */
@@ -334,8 +335,11 @@ static bool open_inputs(struct sql_task *t, const struct sql_definition *first, 
     struct sql_positions *starts = arena_alloc(&t->scratch, n * sizeof(*starts));
 
     run->saved = arena_alloc(&run->arena, n * sizeof(*run->saved));
+    run->topic_ids = arena_alloc(&run->arena, n * sizeof(*run->topic_ids));
     for (int i = 0; i < n; i++) {
-        if (!sql_positions_load(&t->store, &run->arena, i, &run->saved[i], e))
+        if (!sql_positions_load(&t->store, &run->arena, i, &run->saved[i], e) ||
+            !sql_positions_find_id(&t->store, &t->scratch, i, t->definition->inputs.v[i]->topic,
+                                   &run->saved[i], &run->topic_ids[i], e))
             return false;
         starts[i] = run->saved[i];
         for (int k = 0; run->saved[i].n == 0 && k < first->starts.n; k++)
@@ -491,6 +495,15 @@ static bool save_positions(struct sql_task *t, struct sql_error *e)
     return true;
 }
 
+static bool confirm_topic_ids(struct sql_task *t, struct sql_error *e)
+{
+    for (int i = 0; i < t->definition->inputs.n; i++)
+        if (!sql_positions_confirm_id(&t->store, &t->scratch, i, t->definition->inputs.v[i]->topic,
+                                      t->run->topic_ids[i], e))
+            return false;
+    return true;
+}
+
 /* Every result has moved a position or the flow's time. So a store without changes has no results to commit either. */
 static bool commit(struct sql_task *t, struct sql_error *e)
 {
@@ -500,7 +513,7 @@ static bool commit(struct sql_task *t, struct sql_error *e)
     if (!check_inputs_after_pause(t, e) || !sql_driver_flush(&run->driver, e) || !save_positions(t, e))
         return false;
     if (sql_store_has_changes(&t->store)) {
-        if (!sql_processing_log_send(&run->log, t->store.writer, e) ||
+        if (!confirm_topic_ids(t, e) || !sql_processing_log_send(&run->log, t->store.writer, e) ||
             !sql_store_put(&t->store, COUNTS_KEY,
                            arena_printf(&t->scratch,
                                         "%" PRId64 " %" PRId64 " %" PRId64 " %" PRId64 " %" PRId64, c->read,

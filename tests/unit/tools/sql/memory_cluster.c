@@ -201,12 +201,12 @@ bool sql_cluster_count_partitions(struct sql_cluster *handle, const char *topic,
 }
 
 bool sql_cluster_find_topic_id(struct sql_cluster *handle, const char *topic, enum sql_brokers asked,
-                               struct uuid *id, struct sql_error *e)
+                               struct sql_topic_id *id, struct sql_error *e)
 {
     MEMORY_LOCK(c, handle);
     const struct memory_topic *t = memory_find_topic(c, topic);
 
-    *id = t ? t->id : (struct uuid){0};
+    *id = t ? (struct sql_topic_id){t->id, t->is_restored} : (struct sql_topic_id){0};
     return memory_call_succeeds(handle, __func__, e);
 }
 

@@ -23,6 +23,7 @@ struct memory_partition {
 struct memory_topic {
     const char *name;
     struct uuid id;
+    bool is_restored;
     int32_t replicas;
     struct properties settings;
     VECTOR(struct memory_partition) partitions;

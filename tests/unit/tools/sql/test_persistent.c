@@ -372,6 +372,25 @@ static void replace_input(struct world *w)
     add_orders(w, 30);
 }
 
+/* Neither the old records nor a reader show that it is another topic. */
+static void change_input_id(struct world *w)
+{
+    topic(w, "orders")->id.b[15]++;
+    add_orders(w, 4);
+}
+
+static void restore_input(struct world *w)
+{
+    change_input_id(w);
+    topic(w, "orders")->is_restored = true;
+}
+
+static void restore_other_input(struct world *w)
+{
+    replace_input(w);
+    restore_input(w);
+}
+
 static void delete_state(struct world *w)
 {
     topic(w, STATE_TOPIC)->is_deleted = true;
@@ -418,6 +437,8 @@ static const struct {
     {delete_unread_input, "offsets 5 to 5 of partition 1 of orders were deleted"},
     {empty_input, "created again"},
     {replace_input, "created again"},
+    {change_input_id, "created again"},
+    {restore_other_input, "created again"},
     {delete_state, "has records already"},
     {empty_state, "has records already"},
     {delete_position, "damaged"},
@@ -463,6 +484,57 @@ TEST(sql_persistent, input_is_checked_after_a_pause)
     w->event = replace_input_during_pause;
     CHECK_FAILS(w, TOTALS, "created again");
     CHECK_STR(run(w, "SELECT sum(n) FROM latest('totals')"), "10");
+    world_drop(w);
+}
+
+/* Nothing is committed from a topic that was replaced between two fetches. */
+TEST(sql_persistent, input_id_is_checked_before_each_commit)
+{
+    struct world *w = world_new(1, 10);
+
+    w->event = change_input_id;
+    CHECK_FAILS(w, TOTALS, "created again");
+    CHECK_STR(run(w, "SELECT sum(n) FROM latest('totals')"), "10");
+    world_drop(w);
+}
+
+/* A query follows its input through a restore, which changes the id. */
+TEST(sql_persistent, query_continues_with_a_restored_input)
+{
+    struct world *w = world_new(1, 10);
+
+    w->event = restore_input;
+    CHECK_STR(run(w, TOTALS), "");
+    check_totals(w);
+    world_drop(w);
+}
+
+/* A state without an id takes the first that it sees, and keeps it while the cluster tells none. */
+TEST(sql_persistent, query_continues_without_ids)
+{
+    struct world *w = world_new(1, 10);
+
+    for (int i = 0; i < 3; i++) {
+        topic(w, "orders")->id = (struct uuid){{i == 1}};
+        add_orders(w, 4);
+        CHECK_STR(run(w, TOTALS), "");
+        check_totals(w);
+    }
+    change_input_id(w);
+    CHECK_FAILS(w, TOTALS, "created again");
+    world_drop(w);
+}
+
+/* A query that has read nothing can skip nothing in a new topic. */
+TEST(sql_persistent, empty_input_may_be_replaced)
+{
+    struct world *w = world_new(1, 0);
+
+    w->event = change_input_id;
+    CHECK_STR(run(w, "CREATE STREAM s (id INT) WITH (kafka_topic = 'orders', value_format = 'JSON'); CREATE "
+                     "STREAM a AS SELECT id FROM s"),
+              "");
+    CHECK_STR(run(w, "SELECT count(*) FROM `A`"), "4");
     world_drop(w);
 }
 
@@ -699,7 +771,7 @@ TEST(sql_persistent, stored_records_keep_their_format)
     CHECK_STR(
         run(w, "SELECT rowkey_text, rowvalue_text FROM latest('_weir-sql-A') WHERE rowkey_text != "
                "'#owner' ORDER BY 1"),
-        "#checkpoint|2 8abfa457a2bd5b64; #counts|1 1 0 0 0; #first|{\"version\":1,\"id\":\"CSA"
+        "#checkpoint|2 56be6098db194525; #counts|1 1 0 0 0; #first|{\"version\":1,\"id\":\"CSA"
         "S_A_1\",\"stateTopic\":\"_weir-sql-A\",\"text\":\"CREATE STREAM a AS SELECT id FROM s\",\""
         "creator\":null,\"creatorHost\":null,\"types\":{},\"inputs\":[{\"version\":1,\"name\":\"S\",\"t"
         "opic\":\"orders\",\"key\":{\"format\":\"KAFKA\",\"unwrapped\":true},\"value\":{\"format\":\"JSON"
@@ -707,7 +779,8 @@ TEST(sql_persistent, stored_records_keep_their_format)
         "topic\":\"A\",\"derived\":true,\"key\":{\"format\":\"KAFKA\",\"unwrapped\":true},\"value\":{\"fo"
         "rmat\":\"JSON\"},\"columns\":[{\"name\":\"ID\",\"type\":\"INTEGER\"}]},\"settings\":{\"auto.offs"
         "et.reset\":\"earliest\"},\"starts\":[]}; #layout|version 1\nread topic orders as a str"
-        "eam\n; #partitions|2; #position 0 0|1 0 4b8e6d8dff509ef4; #position 0 1|0 -1 0");
+        "eam\n; #partitions|2; #position 0 0|1 0 4b8e6d8dff509ef4; #position 0 1|0 -1 0; #topic "
+        "0|AQAAAAAAAAAAAAAAAAAAAA");
     CHECK_STR(
         run(w, "SELECT rowkey_text, regexp_replace(rowvalue_text, '[0-9]{13}', '1') FROM "
                "latest('_weir-sql-default_-status')"),

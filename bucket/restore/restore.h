@@ -15,6 +15,9 @@
 #include "net/client/client.h"
 #include "proto/restore_codes.h"
 
+/* A restore adds this to the leader epochs, because the old cluster went on after the point. */
+enum { RESTORE_LOST_EPOCHS = 1000 };
+
 struct restore_progress {
     const char *step;
     int64_t bytes_done, bytes; /* 0: this step moves no records */

@@ -5,7 +5,6 @@
 #include "metadata/topic_name.h"
 #include <stdlib.h>
 
-enum { LOST_EPOCHS = 1000 }; /* the old cluster went on after the point */
 enum { REQUEST_PARTITIONS = 5000, NAMES_SHOWN = 5 };
 
 /* ---- requests ---- */
@@ -319,7 +318,7 @@ static void add_partitions(struct restore *r, struct restored_topic *t)
 {
     for (int32_t i = 0; i < t->wanted.num_partitions; i++) {
         const int32_t epoch =
-            at_most(image_partition(t->saved, i)->leader_epoch + LOST_EPOCHS, PARTITION_EPOCH_MAX);
+            at_most(image_partition(t->saved, i)->leader_epoch + RESTORE_LOST_EPOCHS, PARTITION_EPOCH_MAX);
 
         t->partitions[i].topic = t;
         *vector_add(&r->arena, &r->partitions) = &t->partitions[i];

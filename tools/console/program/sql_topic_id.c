@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "base/time.h"
+#include "bucket/restore/restore.h"
 #include "tools/client/session.h"
 #include "tools/console/program/sql_cluster.h"
 #include "tools/console/program/tool.h"
@@ -10,10 +11,7 @@
 #include <semaphore.h>
 #include <signal.h>
 
-enum {
-    REFUSED_BACK_OFF_MS = 10000,
-    RESTORED_EPOCH_MIN = 1000, /* a restore adds this to the leader epochs: LOST_EPOCHS in bucket/restore */
-};
+enum { REFUSED_BACK_OFF_MS = 10000 };
 
 static pthread_mutex_t open_lock = PTHREAD_MUTEX_INITIALIZER;
 static _Atomic int64_t refused_until_ms;
@@ -76,7 +74,7 @@ static struct sql_topic_id read_id(const struct MetadataResponse_MetadataRespons
     struct sql_topic_id id = {.uuid = t->topic_id, .may_be_restored = t->partitions.n == 0};
 
     for (int i = 0; i < t->partitions.n; i++)
-        id.may_be_restored |= t->partitions.v[i].leader_epoch >= RESTORED_EPOCH_MIN;
+        id.may_be_restored |= t->partitions.v[i].leader_epoch >= RESTORE_LOST_EPOCHS;
     return id;
 }
 

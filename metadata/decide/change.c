@@ -245,8 +245,8 @@ static int effective_min_isr(const struct changer *c, const struct change *ch)
     return c->min_isr < ch->replicas.n ? c->min_isr : ch->replicas.n;
 }
 
-/* One whole replica beside damaged ones isn't enough: its disk may be the next to fail. Only a new replica reports suspect batches.
- * It has copied them, so all others that stay may have them too. */
+/* One whole replica beside damaged ones isn't enough: its disk may be the next to fail. An unverified new replica blocks the
+ * removal by itself. It may have copied suspect batches from the old replicas, and those don't report theirs. */
 static bool are_enough_whole(const struct changer *c, const struct change *ch, struct ids staying,
                              bool must_be_verified)
 {

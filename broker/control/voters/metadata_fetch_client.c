@@ -15,7 +15,7 @@
  * 6. Kafka also sends batches that haven't committed. They are dropped, and requested again after a short back-off. They aren't kept
  *    until the high watermark passes them, because the next leader may replace them.
  * 7. A controller doesn't follow Kafka's voters: the two kinds can't form one quorum.
- * 8. A response replaces the leader's address only after that has failed, because this node may be unable to reach the other one.
+ * 8. The leader's known address is kept until a request to it fails, because the address in a response may be unreachable from here.
  *    Nothing replaces an address from controller.quorum.voters: heartbeats and forwarded requests go there too (peer/dial.h). */
 #include "broker/control/voters/metadata_fetch_client.h"
 #include "base/call.h"
@@ -213,7 +213,7 @@ static int source_choose(const struct metadata_fetch_client *f)
     return -1;
 }
 
-/* The call gets a copy of the address, because that may be replaced meanwhile. */
+/* Copies the address, because source_set_address() may free it while the request is in flight. */
 static struct target to_source(struct arena *arena, const struct source *s)
 {
     return to_node_at(s->node, arena_str(arena, SLICE(s->at)));

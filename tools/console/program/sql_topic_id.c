@@ -1,5 +1,5 @@
-/* The ids of topics, for tools/sql/common/cluster.h. librdkafka tells them only since 2.3, so weir's own client asks the brokers that
- * librdkafka knows. All handles share one client, and each waits only for its own request. */
+/* Looks up topic ids for SQL. librdkafka has no topic ids before 2.3, so weir's own client sends these Metadata requests.
+ * All threads share one client, and each waits only for its own request. */
 #include "base/check.h"
 #include "base/text.h"
 #include "base/time.h"
@@ -78,7 +78,8 @@ static struct sql_topic_id read_id(const struct MetadataResponse_MetadataRespons
     return id;
 }
 
-/* False: the broker hasn't responded. A login that only librdkafka manages must stop no query, so a refusal gives the id zero. */
+/* Returns false if the broker doesn't respond. If it refuses our login, the id is zero (unknown) and the query continues,
+ * because librdkafka may still be able to log in. */
 static bool ask_broker(struct sql_cluster *c, struct arena *a, struct slice address, const char *topic,
                        int64_t began_us, struct sql_topic_id *id)
 {
@@ -98,7 +99,7 @@ static bool ask_broker(struct sql_cluster *c, struct arena *a, struct slice addr
     r.call.timeout_ns = sql_attempt_ms(began_us) * NS_PER_MS;
     ASSERT(sem_init(&r.done, 0, 0) == 0);
     loop_post(t->net, &r.msg, send_on_loop);
-    while (sem_wait(&r.done) != 0) /* a signal interrupts it */
+    while (sem_wait(&r.done) != 0) /* retry after a signal */
         continue;
     (void)sem_destroy(&r.done);
 
@@ -111,7 +112,7 @@ static bool ask_broker(struct sql_cluster *c, struct arena *a, struct slice addr
     return m || r.is_refused;
 }
 
-/* False: a broker hasn't responded, or two disagree. */
+/* Returns false if a broker doesn't respond, or if two brokers report different ids. */
 static bool ask_brokers(struct sql_cluster *c, const char *topic, enum sql_brokers asked, int64_t began_us,
                         struct sql_topic_id *id)
 {

@@ -242,7 +242,7 @@ static void note_result(struct repairer *rr, struct damaged_replica *d, const st
     else if (d->is_due_again && d->state == REPAIR_RUNNING) /* more was found meanwhile */
         state = REPAIR_RUNNING;
     else if (result->has_repairing_source &&
-             d->state != REPAIR_IMPOSSIBLE) /* a mere retry withdraws no report */
+             d->state != REPAIR_IMPOSSIBLE) /* records reported as lost stay so until repaired */
         state = REPAIR_WAITING;
     log_failure(d, state, result->obstacle);
     d->state = state;

@@ -372,7 +372,7 @@ static void replace_input(struct world *w)
     add_orders(w, 30);
 }
 
-/* Neither the old records nor a reader show that it is another topic. */
+/* Simulates a topic that was created again with the same records, and four more. Only its id reveals that. */
 static void change_input_id(struct world *w)
 {
     topic(w, "orders")->id.b[15]++;
@@ -509,7 +509,7 @@ TEST(sql_persistent, query_continues_with_a_restored_input)
     world_drop(w);
 }
 
-/* A state without an id takes the first that it sees, and keeps it while the cluster tells none. */
+/* A query runs while brokers report no topic id. It stores the first id that they report, and remembers it if they stop. */
 TEST(sql_persistent, query_continues_without_ids)
 {
     struct world *w = world_new(1, 10);
@@ -525,7 +525,7 @@ TEST(sql_persistent, query_continues_without_ids)
     world_drop(w);
 }
 
-/* A query that has read nothing can skip nothing in a new topic. */
+/* If a query's input is created again before the query has read anything, it reads all of the new topic. */
 TEST(sql_persistent, empty_input_may_be_replaced)
 {
     struct world *w = world_new(1, 0);

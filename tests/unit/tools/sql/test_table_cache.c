@@ -93,7 +93,7 @@ TEST(sql_table_cache, notices_another_topic)
     end();
 }
 
-/* Changes the first record of the topic behind the back of its readers, and lets five seconds pass. */
+/* Gives the topic another id and first record, without an error for open readers. Then advances the clock by five seconds. */
 static void replace_topic(struct uuid id, char value)
 {
     MEMORY_LOCK(c, w->cluster);
@@ -104,7 +104,7 @@ static void replace_topic(struct uuid id, char value)
     c->now_ms += 5001;
 }
 
-/* That takes at most five seconds, even if the new topic has the same offsets and the same last records. */
+/* Old rows are gone within five seconds, even if the new topic has the same offsets and the same last records. */
 TEST(sql_table_cache, notices_another_topic_in_time)
 {
     begin();
@@ -117,7 +117,7 @@ TEST(sql_table_cache, notices_another_topic_in_time)
     end();
 }
 
-/* If the cluster tells no ids, each query reads the topic. */
+/* If brokers report no topic ids, each query reads the topic. */
 TEST(sql_table_cache, copies_no_topic_without_an_id)
 {
     begin();

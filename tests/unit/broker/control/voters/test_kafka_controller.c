@@ -26,9 +26,9 @@ struct kafka {
     int32_t epoch;
     bool is_weir;
     const char *voters;  /* the broker's setting that names them; NULL: only the leader, by its id */
-    int wrong_addresses; /* so many responses name a closed port for the leader, each time another */
-    int duplicates;      /* so many registrations are refused */
-    int failures;        /* so many requests about partitions fail */
+    int wrong_addresses; /* how many responses give the leader a new, closed port */
+    int duplicates;      /* how many registrations to refuse */
+    int failures;        /* how many requests about partitions to fail */
     int fetches, heartbeats, fast_heartbeats, shutdowns, id_blocks;
     char assignments[16]; /* a letter for each accepted request: L if it names the directory LOST, else d */
     struct msg write;

@@ -61,13 +61,11 @@ class Tokens(Script):
         return response
 
     def wait_until_known(self, token, known=True):
-        """Kafka's controller, too, finds a token only some time after it has responded. Its broker lists a token before it has
-        derived the credentials, but applies a later ACL only after that."""
+        """Kafka's controller, too, finds a token only some time after it has responded."""
         self.wait_for("the controller has the change", lambda response: known == (response["errorCode"] != "DELEGATION_TOKEN_NOT_FOUND"),
                       RENEW, 2, {"hmac": token["hmac"]}, connection="eve")
         self.wait_for("the broker has the change", lambda response: known == (token["tokenId"] in str(response)),
                       DESCRIBE, 3, {"owners": None}, connection="admin")
-        self.allow("nobody", MAY_DESCRIBE, ON_TOKEN, f"{token['tokenId']} {known}")
 
     def create(self, user, **body):
         token = self.ask(user, CREATE, **body)
@@ -139,7 +137,7 @@ def logins(s):
     s.log_in({**token, "hmac": "wrong"})
     s.log_in(token, extension="")
     s.log_in(token, extension=",tokenauth=false")
-    s.log_in(token, 512, ",other=1,tokenauth=true")
+    s.log_in(token, 512)
     holder = s.log_in(token)
     s.ask(holder, CREATE)
     s.ask(holder, RENEW, hmac=token["hmac"])
@@ -186,6 +184,16 @@ def test_without_a_key(program, recording, tmp_path):
         s.ask("ann", api)
     cluster.stop()
     recording.check(s.cases())
+
+
+def test_login_may_have_other_extensions_in_any_order(tmp_path):
+    """Kafka can't be compared: it accepts only one of these orders, which each JVM chooses at random."""
+    cluster = Cluster(tmp_path, [COMBINED], WITH_KEY).start()
+    s = Tokens(cluster.node(1))
+    token = s.create("ann")
+    for extensions in ",other=1,tokenauth=true", ",tokenauth=true,other=1":
+        assert s.ask(s.log_in(token, 512, extensions), CREATE)["errorCode"] == "DELEGATION_TOKEN_REQUEST_NOT_ALLOWED"
+    cluster.stop()
 
 
 def test_large_requests_are_refused_early(tmp_path):

@@ -8,7 +8,9 @@ import pytest
 from deploy import debian
 from harness import BUILD, ROOT
 from harness.cache import cached
+from harness.node import Node
 from harness.process import run
+from real.monitored import http_get, serve_metrics
 
 BIN = BUILD / "arm64"
 TARGET = "aarch64-linux-gnu"
@@ -45,6 +47,15 @@ def qemu(sysroot):
 
 def list_tests(qemu, program):
     return run(*qemu, BIN / program, "-l").stdout.split()
+
+
+def test_a_node_serves_the_files_that_are_built_in(qemu, tmp_path):
+    node = Node(tmp_path)
+    node.prefix, node.binary = qemu, BIN / "weir"
+    serve_metrics(node)
+    node.start()
+    assert http_get(node.metrics_port, "/page.js") == (ROOT / "broker/monitor/page.js").read_text()
+    node.stop()
 
 
 @pytest.mark.parametrize("first", range(SLICES))

@@ -1,8 +1,8 @@
 /* INCLUDE_FILE(name, path) puts a file into the program, and defines `struct slice name(void)`, which returns its bytes. The assembler
  * reads the file, so the Makefile must list it as a dependency.
  *
- * The labels must be declared hidden. Otherwise code for arm64 reads them from the global offset table, where the linker gives all local
- * labels of a section the same address, and every file is empty. */
+ * name_begin and name_end are hidden, so that the compiler addresses them directly. Otherwise it uses the global offset table on arm64.
+ * There the linker gives both the same address, so name() would return no bytes. */
 #pragma once
 #include "base/mem.h"
 

@@ -187,7 +187,7 @@ def test_without_a_key(program, recording, tmp_path):
 
 
 def test_login_may_have_other_extensions_in_any_order(tmp_path):
-    """Kafka can't be compared: it accepts only one of these orders, which each JVM chooses at random."""
+    """Only a client that has logged in with a token gets this error. The test doesn't run on Kafka, which accepts only one of the orders."""
     cluster = Cluster(tmp_path, [COMBINED], WITH_KEY).start()
     s = Tokens(cluster.node(1))
     token = s.create("ann")

@@ -155,8 +155,8 @@ def test_a_silent_voter_holds_up_the_takeover_until_it_is_named_and_an_observer_
         node.stop()
         start_weir(node, "--without", silent.id)
     observer.wait_ready()
-    # Otherwise the broker may send add-controller again when it learns of the new epoch, and that gets DUPLICATE_VOTER.
-    broker.wait_for_output("leads the metadata in epoch 100")
+    # Until the broker knows the new epoch, it may forward add-controller twice. The second request would get DUPLICATE_VOTER.
+    broker.wait_for_output("leads the metadata in epoch 100")  # 1002 or a little more: the takeover adds 1000
     silent.kill()
     weir("metadata-quorum", "--bootstrap-server", broker.bootstrap, "--command-config", observer.config, "add-controller")
     create_topics(broker, "weir")  # which needs three of the four voters

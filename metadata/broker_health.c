@@ -22,6 +22,7 @@ struct broker_report {
     struct set unwritable;  /* struct uuid */
     struct set damaged;     /* struct listed_replica */
     struct set unverified;  /* struct listed_replica */
+    struct set suspect;     /* struct listed_replica */
     struct set unreachable; /* int32_t */
 };
 
@@ -98,6 +99,7 @@ static void remove_broker(struct broker_health *a, int at)
     heap_free(a->heap, a->brokers.v[at].unwritable.v);
     heap_free(a->heap, a->brokers.v[at].damaged.v);
     heap_free(a->heap, a->brokers.v[at].unverified.v);
+    heap_free(a->heap, a->brokers.v[at].suspect.v);
     heap_free(a->heap, a->brokers.v[at].unreachable.v);
     vector_remove(&a->brokers, at, 1);
 }
@@ -149,7 +151,7 @@ bool health_set_image(struct broker_health *a, const struct image *image)
         if (i == a->brokers.n || a->brokers.v[i].id != in->reg.id)
             *vector_insert(a->heap, &a->brokers, i) =
                 (struct broker_report){.id = in->reg.id, .epoch = in->reg.epoch};
-        changed |= a->brokers.v[i].active != active;
+        changed |= a->brokers.v[i].active != active || a->brokers.v[i].n_dirs != in->reg.dirs.n;
         a->brokers.v[i].active = active;
         a->brokers.v[i].n_dirs = in->reg.dirs.n;
     }
@@ -187,14 +189,13 @@ static struct set damaged_replicas(struct heap *h, const struct BrokerHeartbeatR
     return s;
 }
 
-static struct set unverified_replicas(struct heap *h, const struct BrokerHeartbeatRequest *beat)
+static struct set listed_replicas(struct heap *h, const struct BrokerHeartbeatRequest_Replica *list, int n)
 {
-    struct set s = set_new(h, &REPLICAS, beat->unverified_replicas.n, UNVERIFIED_REPLICAS_MAX);
+    struct set s = set_new(h, &REPLICAS, n, UNVERIFIED_REPLICAS_MAX);
     struct listed_replica *v = s.v;
 
     for (int i = 0; i < s.n; i++)
-        v[i] = (struct listed_replica){.topic = beat->unverified_replicas.v[i].topic_id,
-                                       .index = beat->unverified_replicas.v[i].partition_index};
+        v[i] = (struct listed_replica){.topic = list[i].topic_id, .index = list[i].partition_index};
     return s;
 }
 
@@ -215,8 +216,12 @@ enum health_news health_note(struct broker_health *a, const struct BrokerHeartbe
     /* A heartbeat without an offset only announces a connection, and has no report. */
     if (!b || b->epoch != beat->broker_epoch || beat->current_metadata_offset < 0)
         return NEWS_NONE;
-    if (set_replace(a->heap, &b->unverified, &REPLICAS, unverified_replicas(a->heap, beat)) ||
+    if (set_replace(a->heap, &b->unverified, &REPLICAS,
+                    listed_replicas(a->heap, beat->unverified_replicas.v, beat->unverified_replicas.n)) ||
         b->state == REPORT_AWAITED)
+        news = NEWS_FOR_MOVES;
+    if (set_replace(a->heap, &b->suspect, &REPLICAS,
+                    listed_replicas(a->heap, beat->suspect_replicas.v, beat->suspect_replicas.n)))
         news = NEWS_FOR_MOVES;
     if (set_replace(a->heap, &b->unreachable, &IDS, unreachable_leaders(a->heap, beat)))
         news = NEWS_OF_CUTS;
@@ -307,6 +312,20 @@ bool health_is_unverified(const struct broker_health *a, const struct record_par
     const struct broker_report *b = a ? find_broker(a, broker) : NULL;
 
     return b && (b->unverified.n == UNVERIFIED_REPLICAS_MAX || find_replica(b->unverified, p));
+}
+
+bool health_is_suspect(const struct broker_health *a, const struct record_partition *p, int32_t broker)
+{
+    const struct broker_report *b = a ? find_broker(a, broker) : NULL;
+
+    return b && find_replica(b->suspect, p);
+}
+
+bool health_may_be_suspect(const struct broker_health *a, const struct record_partition *p, int32_t broker)
+{
+    const struct broker_report *b = a ? find_broker(a, broker) : NULL;
+
+    return b && (b->suspect.n == UNVERIFIED_REPLICAS_MAX || find_replica(b->suspect, p));
 }
 
 /* The directory of a new replica isn't known yet. Its broker chooses a writable one if it has any. */

@@ -49,7 +49,8 @@ enum health_news {
     NEWS_OF_CUTS,
     NEWS_OF_REPLICAS
 };
-/* Call it with each committed image, to keep the list of registered brokers current. Returns true if the set of active ones has changed. */
+/* Call it with each committed image, to keep the list of registered brokers current. Returns true if the set of active ones has changed,
+ * or the number of their directories. */
 bool health_set_image(struct broker_health *a, const struct image *image);
 /* Notes the report in a heartbeat. Ignores a broker epoch that the last image doesn't have. Returns the most urgent kind of change. */
 enum health_news health_note(struct broker_health *a, const struct BrokerHeartbeatRequest *beat);
@@ -72,6 +73,10 @@ struct listed_replicas health_copy_damaged(const struct broker_health *a, int32_
                                            struct arena *arena);
 /* That is no problem: after an upgrade all replicas are unverified. */
 bool health_is_unverified(const struct broker_health *a, const struct record_partition *p, int32_t broker);
+/* Nor is this: after a crash, the newest batches are suspect until they are compared (log/damage/suspect.h). */
+bool health_may_be_suspect(const struct broker_health *a, const struct record_partition *p, int32_t broker);
+/* True only if the list names it. */
+bool health_is_suspect(const struct broker_health *a, const struct record_partition *p, int32_t broker);
 /* True if `follower` reports that it can't fetch from `leader`. */
 bool health_has_cut(const struct broker_health *a, int32_t follower, int32_t leader);
 /* Counts the cuts that the broker reports, and those that others report about it. */

@@ -245,8 +245,18 @@ static int effective_min_isr(const struct changer *c, const struct change *ch)
     return c->min_isr < ch->replicas.n ? c->min_isr : ch->replicas.n;
 }
 
+static bool has_online_directory(const struct change *ch, const struct image_broker *b)
+{
+    if (b->reg.id == ch->dir_broker)
+        return directory_is_online(b, ch->dir);
+    for (int i = 0; i < ch->old.replicas.n; i++)
+        if (ch->old.replicas.v[i] == b->reg.id)
+            return directory_is_online(b, ch->old.dirs.v[i]);
+    return true; /* a new replica: its broker hasn't reported the directory yet */
+}
+
 /* One whole replica beside damaged ones isn't enough: its disk may be the next to fail. An unverified new replica blocks the
- * removal by itself. It may have copied suspect batches from the old replicas, and those don't report theirs. */
+ * removal by itself: no old one is given up for it. */
 static bool are_enough_whole(const struct changer *c, const struct change *ch, struct ids staying,
                              bool must_be_verified)
 {
@@ -263,6 +273,22 @@ static bool are_enough_whole(const struct changer *c, const struct change *ch, s
     return whole == staying.n || (whole >= 2 && whole >= c->min_isr);
 }
 
+/* Suspect batches in the ISR may all come from one bad disk, and replica `id` may have the right ones. It isn't needed if its broker will
+ * keep its files (broker/data/replica/follow_metadata.c). That goes by the tip, because a fencing writes its own record last. */
+static bool is_needed_for_comparison(const struct changer *c, const struct change *ch, int32_t id)
+{
+    const struct broker_health *a = c->out->rules->health;
+
+    if (!broker_is_active(c->tip, id) || !has_online_directory(ch, image_broker(c->tip, id)))
+        return false;
+    if (ids_has(ch->old.adding, id) && health_is_suspect(a, &ch->old, id))
+        return false; /* it can't vouch for them, and a move must be open to cancellation */
+    for (int i = 0; i < ch->isr.n; i++)
+        if (health_may_be_suspect(a, &ch->old, ch->isr.v[i]))
+            return true;
+    return false;
+}
+
 bool changer_may_remove(const struct changer *c, const struct change *ch, struct ids gone)
 {
     const struct ids staying = ids_without(c->out, ch->isr, gone);
@@ -273,6 +299,8 @@ bool changer_may_remove(const struct changer *c, const struct change *ch, struct
         const bool may_have_only_copy = is_witness || !ids_has(ch->old.adding, gone.v[i]);
 
         if (is_witness && !is_enough)
+            return false;
+        if (is_needed_for_comparison(c, ch, gone.v[i]))
             return false;
         if (may_have_only_copy && image_broker(c->tip, gone.v[i]) &&
             !are_enough_whole(c, ch, staying, ids_has(ch->isr, gone.v[i])))
@@ -350,12 +378,7 @@ static bool replica_available(const struct changer *c, const struct change *ch, 
         return false;
     if (id != c->added && (b->reg.fenced || b->reg.in_controlled_shutdown))
         return false;
-    if (id == ch->dir_broker)
-        return directory_is_online(b, ch->dir);
-    for (int i = 0; i < ch->old.replicas.n; i++)
-        if (ch->old.replicas.v[i] == id)
-            return directory_is_online(b, ch->old.dirs.v[i]);
-    return true; /* a new replica: its broker hasn't reported the directory yet */
+    return has_online_directory(ch, b);
 }
 
 static struct uuid replica_directory(const struct changer *c, const struct change *ch, int32_t id)

@@ -23,9 +23,7 @@ request
     # Brokers that lead partitions which this one follows, and that don't answer its fetches.
     UnreachableLeaders     []int32  0+  tag=0x7004 entity=brokerId
     # A list of UNVERIFIED_REPLICAS_MAX stands for all replicas of the broker.
-    UnverifiedReplicas     []UnverifiedReplica  0+  tag=0x7005
-        TopicId            uuid     0+
-        PartitionIndex     int32    0+
+    UnverifiedReplicas     []Replica  0+  tag=0x7005
     # The logs of partitions without a leader (struct log_summary in metadata/election/election.h). Each heartbeat adds to the earlier ones.
     Logs                   []Log    0+  tag=0x7006
         TopicId            uuid     0+
@@ -52,6 +50,11 @@ request
         Damage             []Range  0+
             FirstOffset    int64    0+
             EndOffset      int64    0+
+    # Verified replicas with batches that have yet to be compared (log/damage/suspect.h). The limit is that of UnverifiedReplicas.
+    SuspectReplicas        []Replica  0+  tag=0x7007
+    struct Replica
+        TopicId            uuid     0+
+        PartitionIndex     int32    0+
 
 response
     ThrottleTimeMs  int32  0+

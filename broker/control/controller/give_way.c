@@ -81,11 +81,12 @@ static void on_reports_overdue(struct timer *timer)
 
 /* ---- events ---- */
 
+/* Even if nobody has a problem, a reassignment may have waited for a broker that is now fenced. */
 void give_way_set_image(struct give_way *g, const struct image *image)
 {
     g->image = image;
-    if (g->active && health_set_image(g->health, image) && health_has_problems(g->health))
-        decide_within(g, GATHER_MS);
+    if (g->active && health_set_image(g->health, image))
+        decide_within(g, health_has_problems(g->health) ? GATHER_MS : GATHER_CUTS_MS);
 }
 
 void give_way_set_active(struct give_way *g, bool active)

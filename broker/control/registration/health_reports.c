@@ -19,6 +19,7 @@ struct health_reports {
     VECTOR(struct set_aside_report) set_aside;
     struct map damaged;    /* partition id → struct damage_report, oldest first */
     struct map unverified; /* likewise */
+    struct map suspect;    /* likewise */
     struct map offline;    /* partition_id → struct offline_report */
     VECTOR(struct health_wait) waits;
     int n_waits_sent; /* the first ones, which are older than the last heartbeat */
@@ -118,7 +119,11 @@ static bool set_replica(struct health_reports *a, const struct damage_report *no
 
     list_replica(a, &a->damaged, now, now->damage >= REPLICA_DAMAGED);
     list_replica(a, &a->unverified, now, now->damage == REPLICA_UNVERIFIED);
-    return now->damage != REPLICA_WHOLE || a->damaged.count != n_damaged || a->unverified.count == 0;
+    list_replica(a, &a->suspect, now, now->damage == REPLICA_SUSPECT);
+    if (now->damage == REPLICA_SUSPECT && a->suspect.count > UNVERIFIED_REPLICAS_MAX)
+        return a->damaged.count != n_damaged;
+    return now->damage != REPLICA_WHOLE || a->damaged.count != n_damaged ||
+           a->unverified.count + a->suspect.count == 0;
 }
 
 static void free_offline(struct health_reports *a, struct offline_report *r)
@@ -179,7 +184,7 @@ static void report_receive(struct msg *msg)
 bool health_reports_any(const struct health_reports *a)
 {
     return a->directories.n > 0 || a->leaders.n > 0 || a->damaged.count > 0 || a->unverified.count > 0 ||
-           a->offline.count > 0;
+           a->suspect.count > 0 || a->offline.count > 0;
 }
 
 static void fill_directories(const struct health_reports *a, struct arena *arena,
@@ -225,20 +230,21 @@ static void fill_replicas(const struct health_reports *a, struct arena *arena,
     out->damaged_replicas.n = all.n;
 }
 
-static void fill_unverified(const struct health_reports *a, struct arena *arena,
-                            struct BrokerHeartbeatRequest *out)
+static struct BrokerHeartbeatRequest_Replica *copy_replicas(const struct map *list, struct arena *arena,
+                                                            int32_t *n)
 {
-    int n =
-        a->unverified.count < UNVERIFIED_REPLICAS_MAX ? (int)a->unverified.count : UNVERIFIED_REPLICAS_MAX;
+    struct BrokerHeartbeatRequest_Replica *v;
     uint32_t at = 0;
 
-    PROTO_ARRAY_NEW(arena, BrokerHeartbeatRequest_UnverifiedReplica, out->unverified_replicas, n);
-    for (int i = 0; i < n; i++) {
-        const struct damage_report *r = map_next(&a->unverified, &at);
+    *n = list->count < UNVERIFIED_REPLICAS_MAX ? (int32_t)list->count : UNVERIFIED_REPLICAS_MAX;
+    v = arena_alloc(arena, (size_t)*n * sizeof(*v));
+    for (int i = 0; i < *n; i++) {
+        const struct damage_report *r = map_next(list, &at);
 
-        out->unverified_replicas.v[i].topic_id = r->partition.topic_id;
-        out->unverified_replicas.v[i].partition_index = r->partition.index;
+        v[i] = (struct BrokerHeartbeatRequest_Replica){.topic_id = r->partition.topic_id,
+                                                       .partition_index = r->partition.index};
     }
+    return v;
 }
 
 void health_reports_fill(const struct health_reports *a, struct arena *arena,
@@ -248,7 +254,8 @@ void health_reports_fill(const struct health_reports *a, struct arena *arena,
         return;
     fill_directories(a, arena, out);
     fill_replicas(a, arena, out);
-    fill_unverified(a, arena, out);
+    out->unverified_replicas.v = copy_replicas(&a->unverified, arena, &out->unverified_replicas.n);
+    out->suspect_replicas.v = copy_replicas(&a->suspect, arena, &out->suspect_replicas.n);
     out->unreachable_leaders.v = copy_leader_ids(a, arena);
     out->unreachable_leaders.n = a->leaders.n;
 }
@@ -288,6 +295,7 @@ struct health_reports *health_reports_new(struct node *node, struct loop *contro
     map_init(&a->offline, a->heap, seed);
     map_init(&a->damaged, a->heap, seed);
     map_init(&a->unverified, a->heap, seed);
+    map_init(&a->suspect, a->heap, seed);
     return a;
 }
 
@@ -296,20 +304,24 @@ struct report_inbox health_reports_inbox(struct health_reports *a)
     return (struct report_inbox){.loop = a->loop, .receive = report_receive, .receiver = a};
 }
 
+static void drop_replicas(struct health_reports *a, struct map *list)
+{
+    map_each (struct damage_report, r, list)
+        heap_free(a->heap, r);
+    map_drop(list);
+}
+
 void health_reports_drop(struct health_reports *a)
 {
-    map_each (struct damage_report, r, &a->damaged)
-        heap_free(a->heap, r);
-    map_each (struct damage_report, r, &a->unverified)
-        heap_free(a->heap, r);
+    drop_replicas(a, &a->damaged);
+    drop_replicas(a, &a->unverified);
+    drop_replicas(a, &a->suspect);
     for (int i = 0; i < a->set_aside.n; i++)
         heap_free(a->heap, a->set_aside.v[i].partitions);
     vector_drop(a->heap, &a->set_aside);
     map_each (struct offline_report, r, &a->offline)
         free_offline(a, r);
     map_drop(&a->offline);
-    map_drop(&a->damaged);
-    map_drop(&a->unverified);
     vector_drop(a->heap, &a->directories);
     vector_drop(a->heap, &a->leaders);
     vector_drop(a->heap, &a->waits);

@@ -174,8 +174,17 @@ static void delete_if_gone(void *arg, const struct image_topic *topic, const str
         remove_replica(arg, topic, partition_index(before), E_UNKNOWN_TOPIC_OR_PARTITION, true);
 }
 
-/* If a replica was reassigned to another broker while this broker was down, its directory is renamed to -stray, as in Kafka. It isn't
- * deleted: the metadata may be from a backup, and lack a later reassignment back to this broker. */
+/* The directory of a replica that was reassigned to another broker is renamed to -stray, and not deleted:
+ *  - if this broker was down, as in Kafka. The metadata may be from a backup, and lack a later reassignment back to this broker;
+ *  - if it wasn't active, or the replica is suspect. The controller then hasn't waited for a comparison (metadata/decide/change.c). */
+static bool may_delete_reassigned(struct partitions *ps, const struct image_topic *topic, int32_t index)
+{
+    const struct partition *p = find_loaded_partition(ps, topic, index);
+
+    return ps->follow_metadata.registered && ps->follow_metadata.has_stayed_active &&
+           (!p || range_is_empty(log_suspect_offsets(p->log)));
+}
+
 static void on_partition_changed(void *arg, const struct image_topic *topic,
                                  const struct image_partition *before, const struct image_partition *after)
 {
@@ -187,7 +196,7 @@ static void on_partition_changed(void *arg, const struct image_topic *topic,
         apply_replica_change(ps, topic, after, !before);
     else
         remove_replica(ps, topic, partition_index(after), E_NOT_LEADER_OR_FOLLOWER,
-                       ps->follow_metadata.registered);
+                       may_delete_reassigned(ps, topic, partition_index(after)));
 }
 
 /* A broker was fenced or unfenced, or has registered again: it may be a follower of partitions that are led here.
@@ -272,12 +281,22 @@ static void apply_new_defaults(struct partitions *ps)
 
 /* ---- a new image ---- */
 
+/* Two images share a broker only if no record between them has changed it. So this notices a fencing that is over again. */
+static bool has_stayed_active(const struct image *old, const struct image *now, int32_t id)
+{
+    const struct image_broker *b = image_broker(now, id);
+
+    return b && b == image_broker(old, id) && !b->reg.fenced && !b->reg.in_controlled_shutdown;
+}
+
 void partitions_on_new_image(struct partitions *ps, const struct published *old, const struct published *now)
 {
     struct image_diff ops = {
         .broker = on_broker_changed, .partition = on_partition_changed, .tier = on_tier_changed, .arg = ps};
 
     ps->follow_metadata.maybe_from_backup = old && old->possible_restores != now->possible_restores;
+    ps->follow_metadata.has_stayed_active =
+        old && has_stayed_active(old->image, now->image, ps->owner->node->id);
     if (!old || old->config != now->config)
         apply_new_defaults(ps);
     /* A topic may have been deleted and created again: its old partitions must leave the store first. */

@@ -21,8 +21,7 @@ void move_apply_metadata(struct partition *p, const struct image_topic *topic,
     const struct record_partition *r = &record.partition;
 
     partition_record(topic, ip, &record);
-    m->is_adding = ids_has(r->adding, p->rep.self);
-    m->is_joining = m->is_adding && !ids_has(r->isr, p->rep.self);
+    m->is_joining = r->adding.n + r->removing.n > 0 && !ids_has(r->isr, p->rep.self);
     m->target = own_move_find(p->all->owner->image, r) ? r->adding.v[0] : -1;
     m->is_throttled = m->target >= 0 && !ids_has(r->isr, m->target);
     if (m->target != old_target)
@@ -55,11 +54,6 @@ void move_note_leader_end(struct partition *p, int64_t end)
 bool move_is_joining(const struct partition *p)
 {
     return p->move.is_joining;
-}
-
-bool move_is_adding(const struct partition *p)
-{
-    return p->move.is_adding;
 }
 
 bool partition_is_backlog(const struct partition *p, int32_t follower, int64_t offset)

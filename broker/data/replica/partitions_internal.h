@@ -96,7 +96,7 @@ struct partition_move {
     /* ---- move.c's own ---- */
     int64_t backlog_end; /* INT64_MAX: not known yet */
     int32_t target;      /* of the balancer's move; -1: there is none */
-    bool is_throttled, is_adding, is_joining;
+    bool is_throttled, is_joining;
 };
 
 struct loop_leaderless {
@@ -109,6 +109,7 @@ struct loop_follow_metadata {
     /* ---- follow_metadata.c's own ---- */
     bool has_image;
     bool registered;
+    bool has_stayed_active; /* this broker, from the previous image to the newest */
     bool maybe_from_backup; /* the newest image may have come from a backup */
 };
 
@@ -271,6 +272,5 @@ void move_apply_metadata(struct partition *p, const struct image_topic *topic,
 int32_t move_limit_min_isr(const struct image_topic *topic, const struct image_partition *ip,
                            int32_t setting);
 void move_note_leader_end(struct partition *p, int64_t end);
-/* A reassignment adds this replica, and it isn't in the ISR. */
+/* This replica isn't in the ISR, and may end a reassignment by joining it. */
 bool move_is_joining(const struct partition *p);
-bool move_is_adding(const struct partition *p); /* a reassignment adds this replica */

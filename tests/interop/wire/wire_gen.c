@@ -56,7 +56,7 @@ static void without_ours(const struct proto_type *t, void *msg)
 
         r->heartbeat_interval_ms = 0;
         r->full_log_dirs.n = r->hanging_log_dirs.n = r->damaged_replicas.n = r->unreachable_leaders.n = 0;
-        r->unverified_replicas.n = r->logs.n = 0;
+        r->unverified_replicas.n = r->suspect_replicas.n = r->logs.n = 0;
     }
     if (t == &DescribeClusterResponse_type) {
         struct DescribeClusterResponse *r = msg;

@@ -124,7 +124,7 @@ static void report_damage(struct cluster *c, int32_t broker)
 
 static void report_unverified(struct cluster *c, int32_t broker)
 {
-    struct BrokerHeartbeatRequest_UnverifiedReplica r = {.topic_id = cluster_part(c, "t", 0)->topic};
+    struct BrokerHeartbeatRequest_Replica r = {.topic_id = cluster_part(c, "t", 0)->topic};
 
     (void)cluster_beat(c, broker, &(struct BrokerHeartbeatRequest){.unverified_replicas = {&r, 1}});
 }

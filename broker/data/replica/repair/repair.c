@@ -368,12 +368,6 @@ void repair_forget(struct partitions *ps, struct partition *p)
     p->damaged = NULL;
 }
 
-/* A suspect copy must not end a reassignment: the old replica may be the one with the right batches. */
-static bool is_confirmed(const struct partition *p)
-{
-    return log_is_verified(p->log) && !(move_is_adding(p) && has_suspect_batches(p));
-}
-
 /* Reports the replica's state, and frees the struct if there is nothing left to do. */
 static void update_replica(struct damaged_replica *d)
 {
@@ -386,7 +380,9 @@ static void update_replica(struct damaged_replica *d)
     if (!is_damaged(p)) {
         d->state = REPAIR_NONE;
         d->deposed_ms = 0;
-        report(d, is_confirmed(p) ? REPLICA_WHOLE : REPLICA_UNVERIFIED);
+        report(d, !log_is_verified(p->log) ? REPLICA_UNVERIFIED
+                  : has_suspect_batches(p) ? REPLICA_SUSPECT
+                                           : REPLICA_WHOLE);
     } else if (d->reported != REPLICA_BLOCKS_FOLLOWER || p->rep.role != ROLE_LEADER) {
         if (d->reported == REPLICA_BLOCKS_FOLLOWER)
             d->deposed_ms = partitions_now_ms(d->repairer->ps);

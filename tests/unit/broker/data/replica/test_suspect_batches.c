@@ -257,25 +257,100 @@ TEST(suspect_batches, the_loser_of_a_tie_is_set_aside)
     check_all_have_and_drop(&c, misdirected);
 }
 
+/* Node 2 copies a misdirected tail from node 0. Only node 1, which goes away by `leave`, has the right one. Returns its digest. */
+static uint32_t copy_misdirected_tail(struct cluster *c, void (*leave)(struct cluster *c, const char *nodes))
+{
+    uint32_t good;
+
+    cluster_init(c, N, "delete");
+    three_nodes_set(&c->nodes, "unclean.leader.election.enable", "true");
+    stop_nodes(c, "2");
+    produce(c, 3);
+    good = digest_files(c, 0, FOLDER);
+    kill_nodes(c, "0");
+    leave(c, "1");
+    put_misdirected_batches(c, 1, 3);
+    start_nodes(c, "02");
+    three_nodes_run(&c->nodes, CHECKPOINT_MS);
+    CHECK_EQ(digest_files(c, 2, FOLDER), digest_files(c, 0, FOLDER));
+    return good;
+}
+
 /* A follower copies a misdirected tail while the intact replica is away. The two don't outvote it when it returns. */
 TEST(suspect_batches, a_copy_is_no_second_vote)
 {
     struct cluster c;
-    uint32_t good;
+    const uint32_t good = copy_misdirected_tail(&c, stop_nodes);
 
-    cluster_init(&c, N, "delete");
-    three_nodes_set(&c.nodes, "unclean.leader.election.enable", "true");
-    stop_nodes(&c, "2");
-    produce(&c, 3);
-    good = digest_files(&c, 0, FOLDER);
-    kill_nodes(&c, "0");
-    stop_nodes(&c, "1");
-    put_misdirected_batches(&c, 1, 3);
-    start_nodes(&c, "02");
-    three_nodes_run(&c.nodes, CHECKPOINT_MS);
-    CHECK_EQ(digest_files(&c, 2, FOLDER), digest_files(&c, 0, FOLDER));
     start_nodes(&c, "1");
     check_all_have_and_drop(&c, good);
+}
+
+static void remove_node_1(struct cluster *c)
+{
+    three_nodes_dial(&c->nodes);
+    CHECK_EQ(three_nodes_reassign(&c->nodes, 0, (struct ids){(int32_t[]){1, 3}, 2}), 0);
+    three_nodes_run(&c->nodes, SETTLE_MS);
+}
+
+/* A reassignment removes the intact replica only when the others have its batches. */
+TEST(suspect_batches, a_removal_waits_for_the_comparison)
+{
+    struct cluster c;
+    const uint32_t good = copy_misdirected_tail(&c, stop_nodes);
+
+    sim_partition_port(c.nodes.sim, 2, N, WEIR_NODE_PORT);
+    start_nodes(&c, "1");
+    remove_node_1(&c);
+    sim_partition_port(c.nodes.sim, 2, N, 0);
+    three_nodes_run(&c.nodes, 3 * CHECKPOINT_MS);
+    CHECK_EQ(digest_files(&c, 0, FOLDER), good);
+    CHECK_EQ(digest_files(&c, 2, FOLDER), good);
+    CHECK_EQ(digest_files(&c, 1, FOLDER), 0);
+    three_nodes_drop(&c.nodes);
+}
+
+/* If that replica dies meanwhile, the reassignment ends without it. */
+TEST(suspect_batches, a_removal_stops_waiting_for_a_dead_broker)
+{
+    struct cluster c;
+    const uint32_t good = copy_misdirected_tail(&c, stop_nodes);
+
+    sim_partition_port(c.nodes.sim, 2, N, WEIR_NODE_PORT);
+    start_nodes(&c, "1");
+    remove_node_1(&c);
+    kill_nodes(&c, "1");
+    three_nodes_run(&c.nodes, SETTLE_MS);
+    start_nodes(&c, "1");
+    CHECK_EQ(digest_files(&c, 1, "-stray/"), good);
+    three_nodes_drop(&c.nodes);
+}
+
+static void set_cut_off(struct cluster *c, const char *nodes, bool is_cut)
+{
+    for (; *nodes; nodes++)
+        for (int id = *nodes - '0' + 1, other = 1; other <= N; other++) {
+            sim_partition(c->nodes.sim, id, other, is_cut && other != id);
+            sim_partition(c->nodes.sim, other, id, is_cut && other != id);
+        }
+}
+
+static void cut_off(struct cluster *c, const char *nodes)
+{
+    set_cut_off(c, nodes, true);
+}
+
+/* A reassignment doesn't wait for a broker that is cut off. That broker keeps its batches for the operator. */
+TEST(suspect_batches, a_replica_that_was_not_asked_is_kept)
+{
+    struct cluster c;
+    const uint32_t good = copy_misdirected_tail(&c, cut_off);
+
+    remove_node_1(&c);
+    set_cut_off(&c, "1", false);
+    three_nodes_run(&c.nodes, 3 * CHECKPOINT_MS);
+    CHECK_EQ(digest_files(&c, 1, "-stray/"), good);
+    three_nodes_drop(&c.nodes);
 }
 
 /* Other damage hides a misdirected batch from the leader's row. A follower that has copied it gets the right one later. */

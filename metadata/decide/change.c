@@ -273,16 +273,21 @@ static bool are_enough_whole(const struct changer *c, const struct change *ch, s
     return whole == staying.n || (whole >= 2 && whole >= c->min_isr);
 }
 
-/* Suspect batches in the ISR may all come from one bad disk, and replica `id` may have the right ones. It isn't needed if its broker will
- * keep its files (broker/data/replica/follow_metadata.c). That goes by the tip, because a fencing writes its own record last. */
-static bool is_needed_for_comparison(const struct changer *c, const struct change *ch, int32_t id)
+/* Any other replica keeps its files when it is removed (broker/data/replica/follow_metadata.c). This goes by the tip, because a fencing
+ * writes its own record last. */
+static bool is_online(const struct changer *c, const struct change *ch, int32_t id)
+{
+    return broker_is_active(c->tip, id) && has_online_directory(ch, image_broker(c->tip, id));
+}
+
+bool changer_needs_for_comparison(const struct changer *c, const struct change *ch, int32_t id)
 {
     const struct broker_health *a = c->out->rules->health;
 
-    if (!broker_is_active(c->tip, id) || !has_online_directory(ch, image_broker(c->tip, id)))
+    if (!is_online(c, ch, id))
         return false;
     if (ids_has(ch->old.adding, id) && health_is_suspect(a, &ch->old, id))
-        return false; /* it can't vouch for them, and a move must be open to cancellation */
+        return false; /* it can't vouch for its batches, and keeps its files too */
     for (int i = 0; i < ch->isr.n; i++)
         if (health_may_be_suspect(a, &ch->old, ch->isr.v[i]))
             return true;
@@ -300,10 +305,10 @@ bool changer_may_remove(const struct changer *c, const struct change *ch, struct
 
         if (is_witness && !is_enough)
             return false;
-        if (is_needed_for_comparison(c, ch, gone.v[i]))
+        if (changer_needs_for_comparison(c, ch, gone.v[i]))
             return false;
         if (may_have_only_copy && image_broker(c->tip, gone.v[i]) &&
-            !are_enough_whole(c, ch, staying, ids_has(ch->isr, gone.v[i])))
+            !are_enough_whole(c, ch, staying, ids_has(ch->isr, gone.v[i]) || is_online(c, ch, gone.v[i])))
             return false;
     }
     return staying.n > 0 && (ch->is_proposal || is_witness_of(&ch->old, staying.v[0]));

@@ -77,11 +77,12 @@ static struct api_error check_and_start(struct changer *c, struct change *ch, st
     return API_OK;
 }
 
-/* The loser of an unclean election sets its records aside. A replica that is removed doesn't, so it must be no witness. */
+/* The loser of an unclean election sets its records aside. A replica that is removed doesn't, so it must not have the only right copy. */
 static bool may_cancel_uncleanly(const struct changer *c, const struct change *ch)
 {
     for (int i = 0; i < ch->old.adding.n; i++)
-        if (is_witness_of(&ch->old, ch->old.adding.v[i]) && witnesses_are_kept(c->tip, ch->old.replicas))
+        if (changer_needs_for_comparison(c, ch, ch->old.adding.v[i]) ||
+            (is_witness_of(&ch->old, ch->old.adding.v[i]) && witnesses_are_kept(c->tip, ch->old.replicas)))
             return false;
     return c->unclean_allowed;
 }

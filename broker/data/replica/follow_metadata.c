@@ -176,7 +176,7 @@ static void delete_if_gone(void *arg, const struct image_topic *topic, const str
 
 /* The directory of a replica that was reassigned to another broker is renamed to -stray, and not deleted:
  *  - if this broker was down, as in Kafka. The metadata may be from a backup, and lack a later reassignment back to this broker;
- *  - if it wasn't active, or the replica is suspect. The controller then hasn't waited for a comparison (metadata/decide/change.c). */
+ *  - if it wasn't active, or the replica is suspect. The controller may then not have waited for a comparison (metadata/decide/change.c). */
 static bool may_delete_reassigned(struct partitions *ps, const struct image_topic *topic, int32_t index)
 {
     const struct partition *p = find_loaded_partition(ps, topic, index);

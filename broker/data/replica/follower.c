@@ -51,7 +51,7 @@ bool follower_lags(const struct partition *p)
     return p->follower.lags;
 }
 
-/* The fetch with which a new replica joins the ISR makes the old one go, whose records have long been on its disk. */
+/* The fetch with which a replica joins the ISR can make an old one go, whose records have long been on its disk. */
 bool follower_must_flush(const struct partition *p)
 {
     const int64_t end = log_end(p->log);
@@ -60,7 +60,7 @@ bool follower_must_flush(const struct partition *p)
            (move_is_joining(p) && end >= p->follower.leader_hw && log_synced(p->log) < end);
 }
 
-/* The controller keeps the old replica if the new one isn't whole. So it must learn of that before this fetch. */
+/* The controller keeps the old replica if the joining one isn't whole. So it must learn of that before this fetch. */
 bool follower_must_report(const struct partition *p)
 {
     return move_is_joining(p) && log_end(p->log) >= p->follower.leader_hw && repair_has_pending_report(p);

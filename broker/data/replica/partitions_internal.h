@@ -272,5 +272,5 @@ void move_apply_metadata(struct partition *p, const struct image_topic *topic,
 int32_t move_limit_min_isr(const struct image_topic *topic, const struct image_partition *ip,
                            int32_t setting);
 void move_note_leader_end(struct partition *p, int64_t end);
-/* This replica isn't in the ISR, and may end a reassignment by joining it. */
+/* The partition is being reassigned, and this replica isn't in the ISR. */
 bool move_is_joining(const struct partition *p);

@@ -370,7 +370,7 @@ TEST(give_way, a_move_waits_until_the_new_replica_is_verified)
     cluster_stop(&c);
 }
 
-/* Suspect batches wait for a dead replica. That keeps nobody from cancelling a move, or from removing that replica. */
+/* Suspect batches wait for a dead replica. A move that has copied them can be cancelled, and the dead replica can be removed. */
 TEST(give_way, a_dead_replica_can_be_removed_despite_suspect_batches)
 {
     struct cluster c;
@@ -387,6 +387,38 @@ TEST(give_way, a_dead_replica_can_be_removed_despite_suspect_batches)
     CHECK_EQ(cluster_part(&c, "t", 0)->adding.n, 0);
     reassign(&c, (int32_t[]){1, 2}, 2);
     CHECK_EQ(cluster_part(&c, "t", 0)->replicas.n, 2);
+    cluster_stop(&c);
+}
+
+/* A new replica may have the right batches from an earlier time in the ISR. Not even unclean elections let a cancellation delete it. */
+TEST(give_way, a_cancellation_waits_for_the_comparison)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    cluster_set(&c, CONFIG_TOPIC, "t", "unclean.leader.election.enable", "true");
+    reassign(&c, (int32_t[]){1, 2, 4}, 3);
+    report(&c, 1, "S");
+    reassign(&c, NULL, -1);
+    CHECK_EQ(cluster_part(&c, "t", 0)->adding.n, 1);
+    report(&c, 1, "");
+    reassign(&c, NULL, -1);
+    CHECK_EQ(cluster_part(&c, "t", 0)->adding.n, 0);
+    cluster_stop(&c);
+}
+
+/* Unverified replicas may need one that is outside the ISR. It stays for as long as its broker runs. */
+TEST(give_way, a_lagging_replica_stays_for_unverified_ones)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    CHECK_OK(cluster_propose(&c, "12"));
+    report(&c, 2, "U");
+    reassign(&c, (int32_t[]){1, 2}, 2);
+    CHECK(strstr(give_way(&c), "removing 3"));
+    CHECK(cluster_fence(&c, 3));
+    CHECK(!strstr(give_way(&c), "removing"));
     cluster_stop(&c);
 }
 

@@ -452,7 +452,7 @@ static void on_dir_found(void *arg, const char *name, enum log_dir_kind kind, st
     t = image_topic_by_name(s->image, topic);
     p = t ? image_partition(t, index) : NULL;
     if (!p) {
-        store_add_unclaimed(st, SLICE(name));
+        store_add_unclaimed(st, s->dir, SLICE(name));
         if (s->n_unknown++ == 0)
             s->unknown = arena_str(&s->arena, SLICE(name));
         return;
@@ -475,7 +475,7 @@ static void adopt_misplaced(const struct search *s, const struct misplaced *e)
 
     if (!log_dir_topic_id(st->io, dir->path, e->name, &id) && !uuid_eq(id, e->topic->id)) {
         TRACE(st->io, partitions_unknown, dir->path, 1, e->name);
-        store_add_unclaimed(st, SLICE(e->name));
+        store_add_unclaimed(st, e->dir, SLICE(e->name));
     } else if (store_add_found(st, e->dir, e->name, e->rows)) {
         if (ids_has(partition_replicas(image_partition(e->topic, e->index)), s->node->id))
             report_directory_chosen(s->node, partition_id_of(e->topic, e->index), dir->meta.directory_id);

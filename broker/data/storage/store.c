@@ -249,23 +249,32 @@ static bool is_led_elsewhere(const struct store *st, const struct image_partitio
 
 enum { REQUESTED_DIRS_MAX = 10000 };
 
-struct requested_dir {
-    int dir;
-    char name[];
-};
-
-static void requested_dirs_clear(struct store *st)
+static void named_dirs_put(struct store *st, struct map *dirs, struct slice name, int dir)
 {
-    map_each (struct requested_dir, r, &st->requested_dirs)
-        heap_free(st->heap, r);
-    map_drop(&st->requested_dirs);
+    struct named_dir *d = heap_alloc(st->heap, sizeof(*d) + name.len);
+
+    heap_free(st->heap, map_remove(dirs, name));
+    d->dir = dir;
+    map_put(dirs, slice_of(memcpy(d->name, name.p, name.len), name.len), d);
+}
+
+static void named_dirs_clear(struct store *st, struct map *dirs)
+{
+    map_each (struct named_dir, d, dirs)
+        heap_free(st->heap, d);
+    map_drop(dirs);
+}
+
+void store_add_unclaimed(struct store *st, int dir, struct slice name)
+{
+    named_dirs_put(st, &st->unclaimed, name, dir);
 }
 
 /* Returns the directory that was requested for the partition, or -1, and forgets the request. */
 static int requested_dir_take(struct store *st, struct slice topic, int32_t index)
 {
     char name[PARTITION_NAME_SIZE];
-    struct requested_dir *r = map_remove(&st->requested_dirs, partition_dir_name(topic, index, name));
+    struct named_dir *r = map_remove(&st->requested_dirs, partition_dir_name(topic, index, name));
     const int dir = r ? r->dir : -1;
 
     heap_free(st->heap, r);
@@ -274,15 +283,22 @@ static int requested_dir_take(struct store *st, struct slice topic, int32_t inde
 
 void store_place_in(struct store *st, struct slice topic, int32_t index, int dir)
 {
-    char buffer[PARTITION_NAME_SIZE];
-    const struct slice name = partition_dir_name(topic, index, buffer);
-    struct requested_dir *r = heap_alloc(st->heap, sizeof(*r) + name.len);
+    char name[PARTITION_NAME_SIZE];
 
     (void)requested_dir_take(st, topic, index);
     if (st->requested_dirs.count == REQUESTED_DIRS_MAX)
-        requested_dirs_clear(st);
-    r->dir = dir;
-    map_put(&st->requested_dirs, slice_of(memcpy(r->name, name.p, name.len), name.len), r);
+        named_dirs_clear(st, &st->requested_dirs);
+    named_dirs_put(st, &st->requested_dirs, partition_dir_name(topic, index, name), dir);
+}
+
+/* Prefers the log directory in which an older topic has left this name. Loading renames that leftover to -stray, so the operator sees it. */
+static int dir_choose_for(const struct store *st, struct slice topic, int32_t index)
+{
+    char name[PARTITION_NAME_SIZE];
+    const struct named_dir *old = map_get(&st->unclaimed, partition_dir_name(topic, index, name));
+
+    return old && !store_dir_is_offline(st, old->dir) && dir_rank(st, old->dir) == 0 ? old->dir
+                                                                                     : dir_choose(st);
 }
 
 /* is_new: the partition has just been created, so no directory can have its records. Nor can one if a directory was requested. */
@@ -301,7 +317,8 @@ static struct stored_partition *find_or_assign_dir(struct store *st, const struc
         return stored_add_fresh(st, dir, topic->name, index);
     if (!is_new && requested < 0 && (st->unlisted || (dir == DIR_MISSING && !is_led_elsewhere(st, ip))))
         return NULL;
-    dir = requested >= 0 && !store_dir_is_offline(st, requested) ? requested : dir_choose(st);
+    dir = requested >= 0 && !store_dir_is_offline(st, requested) ? requested
+                                                                 : dir_choose_for(st, topic->name, index);
     if (dir < 0)
         return NULL;
     report_directory_chosen(st->owner->node, partition_id_of(topic, index), st->dirs[dir].id);
@@ -672,12 +689,10 @@ void store_drop(struct store *st)
         ASSERT(!s->open && !s->opening);
         heap_free(st->heap, s);
     }
-    map_each (char, name, &st->unclaimed)
-        heap_free(st->heap, name);
     map_drop(&st->partitions);
-    map_drop(&st->unclaimed);
+    named_dirs_clear(st, &st->unclaimed);
     map_drop(&st->removals);
-    requested_dirs_clear(st);
+    named_dirs_clear(st, &st->requested_dirs);
     flusher_drop(st->flusher);
     write_back_drop(st->write_back);
     maintenance_drop(st->maintenance);

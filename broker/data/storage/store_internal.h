@@ -99,6 +99,12 @@ static inline enum err open_log_own_error(const struct open_log *o, enum err fir
     return first == E_KAFKA_STORAGE_ERROR && !log_is_offline(o->log) ? E_OK : first;
 }
 
+/* A partition's name, and one of the log directories. */
+struct named_dir {
+    int dir;
+    char name[];
+};
+
 struct store {
     struct log_storage *storage;
     struct dir_watch *watch;           /* of the node; log_storage.c sets it */
@@ -116,10 +122,11 @@ struct store {
     bool unlisted;              /* store_mark_dir_unlisted() was called */
     struct log_config defaults; /* of topics without settings of their own */
     struct map partitions;      /* name → struct stored_partition */
-    struct map unclaimed;       /* names of directories that are on a disk, but not in `partitions` */
-    struct map removals;        /* name → the last removal of that name that hasn't ended */
-    struct map requested_dirs;  /* name → what store_place_in() has chosen */
-    _Atomic int n_loading;      /* loads in the backlogs and under way; other loops may read it */
+    struct map
+        unclaimed; /* name → struct named_dir: directories that are on a disk, but not in `partitions` */
+    struct map removals;       /* name → the last removal of that name that hasn't ended */
+    struct map requested_dirs; /* name → what store_place_in() has chosen */
+    _Atomic int n_loading;     /* loads in the backlogs and under way; other loops may read it */
     VECTOR(struct msg *) await_loads;
     bool holds_removals;
     VECTOR(struct msg *) await_removals;
@@ -168,6 +175,7 @@ int store_files_max(const struct store *st); /* the descriptors for this loop's 
 
 /* Adds a partition that the start has found. rows: from the checkpoint files; -1: none. Returns false if it is known already. */
 bool store_add_found(struct store *st, int dir, const char *name, const int64_t rows[ROWS_KINDS]);
+void store_add_unclaimed(struct store *st, int dir, struct slice name);
 struct stored_partition *store_find(const struct store *st, struct slice topic, int32_t index); /* or NULL */
 bool store_is_offline(const struct store *st, const struct stored_partition *s); /* as log_is_offline() */
 /* Finds a partition, or gives it a directory: the one in the metadata, or else one that this broker chooses and reports. Returns NULL
@@ -194,7 +202,6 @@ enum err store_read_files(struct io *io, struct log *log, struct log_start *from
 
 /* ---- unloading.c ---- */
 
-void store_add_unclaimed(struct store *st, struct slice name);
 bool store_may_have_directory(const struct store *st, struct slice name); /* for a fresh partition */
 /* Keeps jobs off a new log until the removal of its predecessor with the same name has ended. */
 void store_follow_removal(struct store *st, struct open_log *o);

@@ -39,15 +39,6 @@ struct unload_job {
 
 /* ---- directories that no partition has ---- */
 
-void store_add_unclaimed(struct store *st, struct slice name)
-{
-    if (!map_get(&st->unclaimed, name)) {
-        char *copy = heap_str(st->heap, name);
-
-        map_put(&st->unclaimed, SLICE(copy), copy);
-    }
-}
-
 bool store_may_have_directory(const struct store *st, struct slice name)
 {
     return map_get(&st->unclaimed, name) || map_get(&st->removals, name);
@@ -137,7 +128,7 @@ static void record_removed(struct store *st, const struct unload *u)
     struct stored_partition *s = u->open->stored;
 
     if (u->err)
-        store_add_unclaimed(st, s->name);
+        store_add_unclaimed(st, s->dir, s->name);
     else if (u->ending == SET_ASIDE && !st->stopping)
         set_aside_files_note_added(st->set_aside, st->dirs[s->dir].log_dir->path);
     if (map_get(&st->removals, s->name) == u)

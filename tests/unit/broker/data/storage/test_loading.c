@@ -250,6 +250,22 @@ TEST(loading, a_leftover_without_a_topic_id_is_set_aside)
     node_world_drop(w);
 }
 
+static const char *const LEFTOVERS[] = {"/data/0/t-0/partition.metadata", "/data/1/t-0/partition.metadata"};
+
+/* In whichever log directory a deleted topic has left its files, a new topic with the same name doesn't hide them. */
+TEST_EACH(loading, a_leftover_is_set_aside_in_any_log_directory, LEFTOVERS)
+{
+    struct node_world *w = begin(1, 2);
+    const char *old_id = "version: 0\ntopic_id: uP1ZlgsdSe-LylZ_ePaXew";
+
+    node_world_stop(w);
+    CHECK_OK(sim_file_put(w->sim, 1, *row, old_id, strlen(old_id)));
+    node_world_start(w);
+    fill_topic(w, 1);
+    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_partition_stray), 1);
+    node_world_drop(w);
+}
+
 /* With log.durable, a power cut loses no record, even if the partition's directory is from a killed process that never synced it. */
 TEST(loading, a_killed_process_leaves_no_topic_id_unsynced)
 {
@@ -339,7 +355,7 @@ TEST(loading, a_leftover_of_a_failed_removal_is_scanned)
     copy_file(w, "/data/0/t-0/partition.metadata", "/data/0/t-1/partition.metadata");
     copy_file(w, "/data/0/t-0/00000000000000000000.log", "/data/0/t-1/00000000000000000000.log");
     CHECK_OK(sim_file_put(w->sim, 1, "/data/0/t-1/" EPOCHS_FILE, "0\n0\n", 4));
-    store_add_unclaimed(store_of(w), SLICE("t-1"));
+    store_add_unclaimed(store_of(w), 0, SLICE("t-1"));
     CHECK_EQ(node_offset(w, "t", 1, -1), 1);
     CHECK_EQ(epochs_latest(log_epochs(store_find(store_of(w), SLICE("t"), 1)->open->log)), 0);
     node_world_drop(w);

@@ -142,10 +142,28 @@ static bool visit_dead_letter(struct audit *a, const struct batch_view *batch, c
     return true;
 }
 
+static bool was_compacted_elsewhere(struct audit *a, const struct record *record)
+{
+    const struct partition_name name = {.topic = a->topic, .index = a->partition, .compacted = true};
+    bool found = false;
+    struct arena arena;
+
+    arena_init(&arena, a->all->heap, SIZE_MAX);
+    for (int node = 1; node <= THREE && !found; node++) {
+        const struct replica_files replica = replica_files_read(a->all->s, &arena, node, &name);
+
+        found = judge_compaction_excuses(a->ledger, record, &replica, a->start_offset);
+    }
+    arena_drop(&arena);
+    return found;
+}
+
 static bool visit_record(struct audit *a, const struct batch_view *batch, const struct record *record)
 {
     const char *why = judge_debt(a->ledger, batch, record);
 
+    if (why && a->topic == queue_specs[QUEUE_COMPACTED].name && was_compacted_elsewhere(a, record))
+        why = NULL;
     if (!why && record->offset >= a->start_offset)
         why = "isn't below the group's start offset";
     if (why)

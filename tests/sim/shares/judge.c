@@ -243,3 +243,26 @@ const char *judge_debt(struct ledger *l, const struct batch_view *batch, const s
                ? NULL
                : "is neither acknowledged nor at the delivery limit";
 }
+
+bool judge_compaction_excuses(struct ledger *l, const struct record *record,
+                              const struct replica_files *replica, int64_t start_offset)
+{
+    bool has_record = false, has_newer = false;
+
+    for (const struct delivery *d = history_of(l, record->offset)->newest; d; d = d->previous)
+        if (is_confirmed_final(d))
+            return false;
+    for (int i = 0; i < replica->batches.n; i++) {
+        const struct batch_view *batch = &replica->batches.v[i].view;
+        struct record_iter it;
+        struct record r;
+
+        record_iter_open(&it, NULL, NULL, batch, batch->len);
+        while (record_next(&it, &r) == E_OK) {
+            has_record |= r.offset == record->offset;
+            has_newer |= r.offset > record->offset && r.offset < start_offset && slice_eq(r.key, record->key);
+        }
+        record_iter_close(&it);
+    }
+    return !replica->flaw && !has_record && has_newer;
+}

@@ -5,6 +5,8 @@
  *
  * 1. No record is lost. In the end each record of the log was accepted, was rejected, or may have reached the delivery limit. In the last
  *    two cases it is in the dead-letter queue, if the group has one. No other record is there, and none exceeds the limit.
+ *    Compaction doesn't wait for the group, and each replica compacts by itself. So a leader may still have a record that an earlier
+ *    one couldn't deliver. The auditor must show a replica that has replaced that record.
  * 2. After a final acknowledgement was confirmed, no later fetch gets the record, not even from a deposed leader.
  * 3. No two members hold a record at once. A lock ends early with the member's session, with the leadership, and when the leader loads the
  *    share partition again. The member can't see that, so the judge checks:
@@ -16,6 +18,7 @@
 #pragma once
 #include "base/vector.h"
 #include "proto/batch.h"
+#include "tests/sim/damage/replica_files.h"
 #include "tests/sim/sim.h"
 #include <proto_gen.h>
 
@@ -67,4 +70,8 @@ void judge_lock_was_valid(const struct delivery *d, int64_t until);
 void judge_dead_letter(struct ledger *l, int64_t offset, int count, struct slice value, bool is_certain);
 /* Returns what the group still owes this record of the log; NULL: nothing. */
 const char *judge_debt(struct ledger *l, const struct batch_view *batch, const struct record *record);
+/* True if the intact replica lacks the record, and has a newer one with its key below the group's start offset.
+ * A record whose reject was confirmed is never excused: it needs its dead letter anyway. */
+bool judge_compaction_excuses(struct ledger *l, const struct record *record,
+                              const struct replica_files *replica, int64_t start_offset);
 void judge_print_history(struct ledger *l, int64_t offset);

@@ -122,8 +122,8 @@ struct store {
     bool unlisted;              /* store_mark_dir_unlisted() was called */
     struct log_config defaults; /* of topics without settings of their own */
     struct map partitions;      /* name → struct stored_partition */
-    struct map
-        unclaimed; /* name → struct named_dir: directories that are on a disk, but not in `partitions` */
+    /* name → struct named_dir: directories that are on a disk, but not in `partitions` */
+    struct map unclaimed;
     struct map removals;       /* name → the last removal of that name that hasn't ended */
     struct map requested_dirs; /* name → what store_place_in() has chosen */
     _Atomic int n_loading;     /* loads in the backlogs and under way; other loops may read it */

@@ -73,7 +73,7 @@ struct listed_replicas health_copy_damaged(const struct broker_health *a, int32_
                                            struct arena *arena);
 /* That is no problem: after an upgrade all replicas are unverified. */
 bool health_is_unverified(const struct broker_health *a, const struct record_partition *p, int32_t broker);
-/* Nor is this: after a crash, the newest batches are suspect until they are compared (log/damage/suspect.h). */
+/* True if the broker lists this replica as suspect (log/damage/suspect.h), or if that list is full. */
 bool health_may_be_suspect(const struct broker_health *a, const struct record_partition *p, int32_t broker);
 /* True only if the list names it. */
 bool health_is_suspect(const struct broker_health *a, const struct record_partition *p, int32_t broker);

@@ -273,8 +273,8 @@ static bool are_enough_whole(const struct changer *c, const struct change *ch, s
     return whole == staying.n || (whole >= 2 && whole >= c->min_isr);
 }
 
-/* Any other replica keeps its files when it is removed (broker/data/replica/follow_metadata.c). This goes by the tip, because a fencing
- * writes its own record last. */
+/* A removed replica keeps its files unless it is online (broker/data/replica/follow_metadata.c). A broker that is being fenced
+ * still counts as online, because it may learn of the removal before it learns of the fencing. */
 static bool is_online(const struct changer *c, const struct change *ch, int32_t id)
 {
     return broker_is_active(c->tip, id) && has_online_directory(ch, image_broker(c->tip, id));

@@ -81,7 +81,7 @@ static void on_reports_overdue(struct timer *timer)
 
 /* ---- events ---- */
 
-/* Even if nobody has a problem, a reassignment may have waited for a broker that is now fenced. */
+/* Decides even if all brokers are healthy: a reassignment can end once the broker that it waits for is fenced. */
 void give_way_set_image(struct give_way *g, const struct image *image)
 {
     g->image = image;

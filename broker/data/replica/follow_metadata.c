@@ -281,7 +281,7 @@ static void apply_new_defaults(struct partitions *ps)
 
 /* ---- a new image ---- */
 
-/* Two images share a broker only if no record between them has changed it. So this notices a fencing that is over again. */
+/* Two images share a broker only if no record between them has changed it. So this is false if it was fenced and unfenced. */
 static bool has_stayed_active(const struct image *old, const struct image *now, int32_t id)
 {
     const struct image_broker *b = image_broker(now, id);

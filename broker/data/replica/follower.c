@@ -51,7 +51,7 @@ bool follower_lags(const struct partition *p)
     return p->follower.lags;
 }
 
-/* The fetch with which a replica joins the ISR can make an old one go, whose records have long been on its disk. */
+/* Joining the ISR can end a reassignment, which deletes the old replica. So the joining replica syncs its copy first. */
 bool follower_must_flush(const struct partition *p)
 {
     const int64_t end = log_end(p->log);

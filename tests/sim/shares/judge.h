@@ -71,7 +71,7 @@ void judge_dead_letter(struct ledger *l, int64_t offset, int count, struct slice
 /* Returns what the group still owes this record of the log; NULL: nothing. */
 const char *judge_debt(struct ledger *l, const struct batch_view *batch, const struct record *record);
 /* True if the intact replica lacks the record, and has a newer one with its key below the group's start offset.
- * A record whose reject was confirmed is never excused: it needs its dead letter anyway. */
+ * False if the broker has confirmed a reject: that record must be in the dead-letter queue. */
 bool judge_compaction_excuses(struct ledger *l, const struct record *record,
                               const struct replica_files *replica, int64_t start_offset);
 void judge_print_history(struct ledger *l, int64_t offset);

@@ -407,7 +407,7 @@ TEST(give_way, a_cancellation_waits_for_the_comparison)
     cluster_stop(&c);
 }
 
-/* Unverified replicas may need one that is outside the ISR. It stays for as long as its broker runs. */
+/* While a remaining replica is unverified, a reassignment keeps even a lagging replica, unless its broker is fenced. */
 TEST(give_way, a_lagging_replica_stays_for_unverified_ones)
 {
     struct cluster c;

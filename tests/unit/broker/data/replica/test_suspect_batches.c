@@ -310,7 +310,7 @@ TEST(suspect_batches, a_removal_waits_for_the_comparison)
     three_nodes_drop(&c.nodes);
 }
 
-/* If that replica dies meanwhile, the reassignment ends without it. */
+/* A reassignment stops waiting for the intact replica when its broker dies. That broker keeps the files. */
 TEST(suspect_batches, a_removal_stops_waiting_for_a_dead_broker)
 {
     struct cluster c;

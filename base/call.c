@@ -1,4 +1,4 @@
-#include "call.h"
+#include "base/call.h"
 
 struct call_group {
     struct heap *heap;

@@ -16,7 +16,7 @@
  *
  * Memory: the message and the struct around it must stay valid until `done`. */
 #pragma once
-#include "io.h"
+#include "base/io.h"
 
 /* Prepares a call that is handed to a function instead of a loop: part_stop(part, call_begin(…)). Returns `call`. */
 static inline struct msg *call_begin(struct loop *here, struct msg *call, msg_fn done)

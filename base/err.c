@@ -1,5 +1,5 @@
-#include "err.h"
-#include "check.h"
+#include "base/err.h"
+#include "base/check.h"
 
 struct err_row {
     int16_t wire;

@@ -1,8 +1,8 @@
-#include "mem.h"
-#include "asan.h"
-#include "check.h"
-#include "io.h"
-#include "list.h"
+#include "base/mem.h"
+#include "base/asan.h"
+#include "base/check.h"
+#include "base/containers/list.h"
+#include "base/io.h"
 #include <malloc.h>
 #include <stdarg.h>
 #include <stdatomic.h>

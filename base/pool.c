@@ -2,9 +2,9 @@
  * until a thread takes it.
  * 1. io_lock() protects the pool and its queues. No job runs under it.
  * 2. A thread becomes idle only if no job is ready. So a job that finds no idle thread, and can't start one, still runs. */
-#include "pool.h"
-#include "check.h"
-#include "trace.h"
+#include "base/pool.h"
+#include "base/check.h"
+#include "base/trace.h"
 
 struct pool {
     struct io *io;

@@ -10,7 +10,7 @@
  * Memory: a job and its queue must stay valid until `done`. Idle threads stay.
  * Order:  the jobs of a queue begin in the order of pool_call(). `done` is called once, and never inside pool_call(). */
 #pragma once
-#include "call.h"
+#include "base/call.h"
 #include <stdatomic.h>
 
 struct pool;

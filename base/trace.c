@@ -1,7 +1,7 @@
-#include "trace.h"
-#include "calendar.h"
-#include "check.h"
-#include "utf8.h"
+#include "base/trace.h"
+#include "base/check.h"
+#include "base/text/calendar.h"
+#include "base/text/utf8.h"
 #include <stdatomic.h>
 #include <stdio.h>
 
@@ -41,7 +41,7 @@ struct row {
 
 static const struct row rows[TR_COUNT] = {
 #define TRACE_ROW(n, lv, lg, format) [TR_##n] = {.name = #n, .level = TRACE_##lv, .logger = LOGGER_##lg},
-#include "trace.def"
+#include "base/trace.def"
 #undef TRACE_ROW
 };
 

@@ -8,7 +8,7 @@
  *
  * Bytes that aren't printable (utf8.h) become question marks. A line: `2026-11-21T10:15:02.123Z INFO [log] text`. */
 #pragma once
-#include "io.h"
+#include "base/io.h"
 #include <inttypes.h>
 #include <stdarg.h>
 
@@ -16,14 +16,14 @@ enum trace_level { TRACE_FATAL, TRACE_ERROR, TRACE_WARN, TRACE_INFO, TRACE_DEBUG
 
 enum trace_id {
 #define TRACE_ROW(name, level, logger, format) TR_##name,
-#include "trace.def"
+#include "base/trace.def"
 #undef TRACE_ROW
     TR_COUNT
 };
 
 #define TRACE_ROW(name, level, logger, format)                                                               \
     static const char TR_FORMAT_##name[] __attribute__((unused)) = format;
-#include "trace.def"
+#include "base/trace.def"
 #undef TRACE_ROW
 
 #define TRACE(io, name, ...) trace_emit(io, TR_##name, TR_FORMAT_##name, ##__VA_ARGS__)

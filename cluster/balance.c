@@ -1,6 +1,6 @@
 /* A round: finds out what must wait, drafts the whole plan for the rest, and picks its first steps. */
 #include "cluster/balance.h"
-#include "base/units.h"
+#include "base/text/units.h"
 #include "cluster/plan/draft.h"
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 #include "cluster/balancer_status.h"
-#include "base/text.h"
-#include "base/units.h"
+#include "base/text/text.h"
+#include "base/text/units.h"
 
 enum { RECEIVERS_MAX = 256 };
 

@@ -1,7 +1,7 @@
 #include "cluster/diagnosis.h"
-#include "base/account.h"
-#include "base/text.h"
-#include "base/units.h"
+#include "base/fairness/account.h"
+#include "base/text/text.h"
+#include "base/text/units.h"
 #include "cluster/balancer_status.h"
 #include "proto_gen.h"
 

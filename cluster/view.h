@@ -5,7 +5,7 @@
  * Memory: from the arena of the reader.
  * Always: brokers are sorted by id, partitions by topic and number. */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "metadata/program.h"
 #include "metadata/record.h"
 

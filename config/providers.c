@@ -7,7 +7,7 @@
  * As in Kafka, a reference to a provider that nothing defines is plain text, except in a password while config.providers is set.
  * Unlike in Kafka, any other reference that can't be resolved is an error: left as it is, it might become a password. */
 #include "config/providers.h"
-#include "base/regex.h"
+#include "base/text/regex.h"
 #include "config/rows.h"
 
 #define KAFKAS "org.apache.kafka.common.config.provider."

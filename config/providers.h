@@ -2,7 +2,7 @@
  * Loop:   one that may read files.
  * Memory: from the arena. */
 #pragma once
-#include "base/properties.h"
+#include "base/text/properties.h"
 #include "config/config.h"
 
 /* Replaces the references in all values, and removes the settings config.providers*. What a provider has read loses its line end.

@@ -1,9 +1,9 @@
 /* What the files of config/ share: the checks that a row of config.def can name, the fields of struct config, and
  * common functions. */
 #pragma once
-#include "base/properties.h"
-#include "base/text.h"
-#include "base/vector.h"
+#include "base/containers/vector.h"
+#include "base/text/properties.h"
+#include "base/text/text.h"
 #include "config/config.h"
 
 /* config_row.rules: checks besides range and words. */

@@ -1,6 +1,6 @@
 /* Parses, checks and formats the values of settings. The setting's row in config.def has the rules. */
-#include "base/duration.h"
-#include "base/regex.h"
+#include "base/text/duration.h"
+#include "base/text/regex.h"
 #include "config/offset_reset.h"
 #include "config/rows.h"
 #include "metadata/balancing.h"

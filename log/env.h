@@ -1,7 +1,7 @@
 /* What all logs of one loop share: open files, cached index pages, limits, and the log directories.
  * Loop: one. Nothing here keeps a timer: the owner calls log_env_run_due(). */
 #pragma once
-#include "base/codec.h"
+#include "base/compression/codec.h"
 #include "log/dir/dir.h"
 #include <stdatomic.h>
 

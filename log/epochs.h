@@ -13,8 +13,8 @@
  * The sync that advances the recovery point replaces the file (sync.c). The manifest has the same rows with a checksum, so the file
  * counts only for Kafka, and in a log without a manifest (recover_epochs.c). */
 #pragma once
+#include "base/containers/vector.h"
 #include "base/io.h"
-#include "base/vector.h"
 
 #define EPOCHS_FILE "leader-epoch-checkpoint"
 

@@ -10,7 +10,7 @@
  *         Reading damaged data returns E_CORRUPT_MESSAGE. All other data stays readable, but see log_limits.aborted.
  */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "log/damage/ranges.h"
 #include "log/env.h"
 #include "log/epochs.h"

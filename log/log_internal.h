@@ -1,7 +1,7 @@
 /* State and functions that the files of log/ share. No other folder includes it. */
 #pragma once
-#include "base/list.h"
-#include "base/map.h"
+#include "base/containers/list.h"
+#include "base/containers/map.h"
 #include "base/trace.h"
 #include "log/digests.h"
 #include "log/dir/removals.h"

@@ -1,5 +1,5 @@
 #include "log/manifest_file.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "base/whole_file.h"
 #include "log/log_internal.h"
 #include "proto/bigend.h"

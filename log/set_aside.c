@@ -1,6 +1,6 @@
 #include "log/set_aside.h"
 #include "base/cover.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "base/whole_file.h"
 #include "log/log_internal.h"
 #include "log/recovery/torn.h"

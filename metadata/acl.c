@@ -1,5 +1,5 @@
 #include "metadata/acl.h"
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "metadata/kinds/kinds.h"
 #include "proto/bigend.h"
 

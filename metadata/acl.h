@@ -8,7 +8,7 @@
  * Loop: any loop, on an image that is held.
  * Cost: a decision searches an index in the image. ACLs of other principals don't slow it down. */
 #pragma once
-#include "base/ip.h"
+#include "base/text/ip.h"
 #include "metadata/pmap.h"
 #include "metadata/record.h"
 

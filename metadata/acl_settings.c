@@ -1,5 +1,5 @@
 #include "metadata/acl_settings.h"
-#include "base/text.h"
+#include "base/text/text.h"
 
 bool principal_is_listed(const char *list, const struct principal *who)
 {

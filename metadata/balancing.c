@@ -1,5 +1,5 @@
 #include "metadata/balancing.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "metadata/election/witnesses.h"
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
  * log aren't.
  * Loop: any. Memory: encoding appends to `out`; decoding allocates in the arena. */
 #pragma once
-#include "base/codec.h"
+#include "base/compression/codec.h"
 #include "metadata/record.h"
 
 /* Kafka's control record types that the metadata log has. */

@@ -1,6 +1,6 @@
 #include "metadata/controller.h"
 #include "base/check.h"
-#include "base/turns.h"
+#include "base/fairness/turns.h"
 #include "metadata/batches.h"
 #include "metadata/image_check.h"
 #include "metadata/program.h"

@@ -23,9 +23,9 @@
  *         ctl_submit(), nothing else of this file.
  * Memory: requests are embedded in their owners and lent, with in, out and arena, until `done`. */
 #pragma once
-#include "base/growth.h"
-#include "base/list.h"
-#include "base/vector.h"
+#include "base/containers/list.h"
+#include "base/containers/vector.h"
+#include "base/fairness/growth.h"
 #include "metadata/broker_health.h"
 #include "metadata/features.h"
 #include "metadata/image.h"

@@ -1,6 +1,6 @@
 /* Compares two images: calls back for each thing that was added, changed or removed. Parts that both images
  * share cost nothing. Also lists an image as metadata records, and computes its hash from them. */
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "metadata/kinds/kinds.h"
 #include "metadata/kinds/tiers.h"
 #include "proto/order.h"

@@ -1,5 +1,5 @@
 #include "metadata/invariant.h"
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "metadata/kinds/kinds.h"
 
 /* The numbers in the messages refer to the invariants in invariant.h. */

@@ -1,6 +1,6 @@
 #include "metadata/list_value.h"
-#include "base/map.h"
-#include "base/text.h"
+#include "base/containers/map.h"
+#include "base/text/text.h"
 
 /* Removes empty elements from the end of a list. An empty text counts as one empty element. */
 static struct slice trim_trailing_commas(struct slice s)

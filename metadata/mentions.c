@@ -1,5 +1,5 @@
 #include "metadata/mentions.h"
-#include "base/map.h"
+#include "base/containers/map.h"
 
 void mentions_init(struct mentions *t, struct arena *a, uint64_t seed, int max)
 {

@@ -1,5 +1,5 @@
 #include "metadata/program.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "metadata/features.h"
 #include "metadata/image.h"
 #include "proto_gen.h"

@@ -1,5 +1,5 @@
 #include "metadata/quota.h"
-#include "base/map.h"
+#include "base/containers/map.h"
 #include <math.h>
 
 bool quota_of_client(const struct image *i, const struct quota_client *c, const char *name,

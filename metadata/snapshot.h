@@ -12,7 +12,7 @@
  * Loop:   any one thread. The image is only read; the caller holds it until the end.
  * Memory: a compression context, one batch, and `out`. */
 #pragma once
-#include "base/codec.h"
+#include "base/compression/codec.h"
 #include "metadata/image.h"
 #include "metadata/voters.h"
 

@@ -1,5 +1,5 @@
 #include "metadata/token.h"
-#include "base/crypto.h"
+#include "base/crypto/crypto.h"
 #include "metadata/decide/decide.h"
 
 struct slice token_hmac(struct slice key, struct slice id, uint8_t to[TOKEN_HMAC_BYTES])

@@ -6,7 +6,7 @@
  *            if it came from Kafka, or has a level that 0.1.0 lacks and that can't be lowered
  *         3. a token is worthless once it has expired, even before decide_remove_expired_tokens() removes it */
 #pragma once
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "metadata/acl.h"
 #include "metadata/controller.h"
 

@@ -1,7 +1,7 @@
 #include "metadata/voters.h"
 #include "base/check.h"
-#include "base/codec.h"
-#include "base/text.h"
+#include "base/compression/codec.h"
+#include "base/text/text.h"
 #include "metadata/image.h"
 #include "proto_gen.h"
 

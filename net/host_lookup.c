@@ -1,5 +1,5 @@
 #include "net/host_lookup.h"
-#include "base/ip.h"
+#include "base/text/ip.h"
 
 static void resolve_host(struct pool_job *job)
 {

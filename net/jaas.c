@@ -1,5 +1,5 @@
 #include "net/jaas.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include <stdio.h>
 
 enum { OPTIONS_MAX = 10000, MODULES_MAX = 32 };

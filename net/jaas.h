@@ -9,8 +9,8 @@
  * Memory: from the arena.
  * Errors: `why` never quotes an option's value, which may be a password. */
 #pragma once
+#include "base/containers/vector.h"
 #include "base/err.h"
-#include "base/vector.h"
 
 struct jaas_option {
     const char *name, *value;

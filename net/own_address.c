@@ -1,5 +1,5 @@
 #include "net/own_address.h"
-#include "base/ip.h"
+#include "base/text/ip.h"
 
 bool is_own_address(struct io *io, const struct addr *at)
 {

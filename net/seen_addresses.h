@@ -7,7 +7,7 @@
  * Times: those of loop_now(). A zeroed struct is empty. */
 #pragma once
 #include "base/io.h"
-#include "base/ip.h"
+#include "base/text/ip.h"
 #include <stdatomic.h>
 
 enum { SEEN_ADDRESSES_MAX = 64, SEEN_ADDRESS_MS = 10000 };

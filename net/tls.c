@@ -2,7 +2,7 @@
  * from and writes to our buffers through a BIO of our own, so it never sees a socket. */
 #include "base/check.h"
 #include "base/http_client.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "base/trace.h"
 #include "net/key_file.h"
 #include "net/tls_internal.h"

@@ -7,7 +7,7 @@
  *
  * The bytes may be hostile. The limits below bound the memory and the time that a store takes. */
 #include "base/check.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "net/tls_internal.h"
 #include "proto/bigend.h"
 #include <openssl/err.h>

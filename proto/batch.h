@@ -25,7 +25,7 @@
  *         until the next one is read.
  * Always: no input causes an out-of-bounds read, and no length field alone causes an allocation. */
 #pragma once
-#include "base/codec.h"
+#include "base/compression/codec.h"
 
 enum {
     BATCH_HEAD = 61,   /* bytes before the records */

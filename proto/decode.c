@@ -1,6 +1,6 @@
 /* Decodes messages by their tables. After the first error the input counts as empty, so every later read fails too. A loop therefore needs
  * only one error check per iteration. */
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "proto/bigend.h"
 #include "proto/field.h"
 #include "proto/varint.h"

@@ -1,6 +1,6 @@
 /* Prints any message as JSON. */
-#include "base/json.h"
-#include "base/crypto.h"
+#include "base/text/json.h"
+#include "base/crypto/crypto.h"
 #include "proto/field.h"
 #include <inttypes.h>
 #include <math.h>

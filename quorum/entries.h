@@ -6,7 +6,7 @@
  * Memory: each entry owns its batch, in `heap`.
  * Always: indexes and offsets have no gaps, and epochs never decrease. */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "metadata/voters.h"
 
 enum entry_kind { ENTRY_DATA, ENTRY_BARRIER, ENTRY_VOTERS };

@@ -17,7 +17,7 @@
  *         disk is an error. */
 #pragma once
 #include "base/call.h"
-#include "base/histogram.h"
+#include "base/containers/histogram.h"
 #include "log/log.h"
 #include "log/read.h"
 #include "metadata/program.h"

@@ -11,7 +11,7 @@
  *     have been committed because this voter had it, and perhaps no other node has it. */
 #include "quorum/quorum_files.h"
 #include "base/check.h"
-#include "base/codec.h"
+#include "base/compression/codec.h"
 #include "base/trace.h"
 #include "base/whole_file.h"
 #include "log/dir/dir.h"

@@ -1,6 +1,6 @@
 #include "quorum/quorum_state.h"
-#include "base/codec.h"
-#include "base/text.h"
+#include "base/compression/codec.h"
+#include "base/text/text.h"
 #include "base/whole_file.h"
 #include <stdio.h>
 

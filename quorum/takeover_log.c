@@ -1,6 +1,6 @@
 #include "quorum/takeover_log.h"
 #include "base/check.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "log/sync.h"
 #include "metadata/image_check.h"
 #include "quorum/stamp.h"

@@ -1,6 +1,6 @@
 #include "schema/document.h"
-#include "base/text.h"
-#include "base/utf8.h"
+#include "base/text/text.h"
+#include "base/text/utf8.h"
 #include <jansson.h>
 #include <stdlib.h>
 

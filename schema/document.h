@@ -1,7 +1,7 @@
 /* A JSON document as a tree in an arena. jansson parses it. Numbers keep their text, so none is rounded or too large.
  * Always: members keep their order; of two with the same name, the last value counts. Each text is followed by a NUL. */
 #pragma once
-#include "base/json.h"
+#include "base/text/json.h"
 #include "schema/work.h"
 
 enum doc_kind { DOC_NULL, DOC_FALSE, DOC_TRUE, DOC_NUMBER, DOC_STRING, DOC_ARRAY, DOC_OBJECT };

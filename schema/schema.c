@@ -1,5 +1,5 @@
 #include "schema/schema.h"
-#include "base/text.h"
+#include "base/text/text.h"
 
 static const char *const NAMES[SCHEMA_TYPES] = {"AVRO", "PROTOBUF", "JSON"};
 static const struct schema_format *const FORMATS[SCHEMA_TYPES] = {&avro_format, &protobuf_format,

@@ -1,6 +1,6 @@
 #include "schema/values.h"
-#include "base/calendar.h"
-#include "base/text.h"
+#include "base/text/calendar.h"
+#include "base/text/text.h"
 #include "base/time.h"
 #include <ctype.h>
 #include <float.h>

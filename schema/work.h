@@ -5,7 +5,7 @@
  * Memory: everything lies in the arena, which has no limit of its own. schema_step() fails once it has grown beyond `bytes_max`.
  * Always: once a limit is exceeded, every later step fails, and schema_why() says which limit it was. */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 
 enum {
     SCHEMA_TEXT_MAX = 1 << 20,

@@ -1,5 +1,5 @@
 #include "base/linux/io_uv_internal.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include <errno.h>
 #include <limits.h>
 #include <malloc.h>

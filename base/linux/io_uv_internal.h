@@ -1,10 +1,10 @@
 /* The structs and functions that the io_uv*.c files share. */
 #pragma once
 #include "base/check.h"
+#include "base/containers/vector.h"
 #include "base/io.h"
 #include "base/linux/io_uv.h"
 #include "base/trace.h"
-#include "base/vector.h"
 #include <pthread.h>
 #include <stdatomic.h>
 #include <uv.h>

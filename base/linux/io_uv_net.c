@@ -1,7 +1,7 @@
 /* Listening sockets on Linux: they accept connections, which io_uv_sock.c then reads and writes. Also here:
  * converting addresses, and how a NET loop waits in libuv. */
 #include "base/linux/io_uv_net.h"
-#include "base/ip.h"
+#include "base/text/ip.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/tcp.h>

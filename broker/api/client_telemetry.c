@@ -5,7 +5,7 @@
  *                             decodes its payload     stores the samples
  *
  * Without subscriptions, the unpacker is left out. */
-#include "base/unpacker.h"
+#include "base/compression/unpacker.h"
 #include "broker/api/handlers.h"
 #include "broker/monitor/monitor.h"
 #include "broker/services/telemetry/telemetry.h"

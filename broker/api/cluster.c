@@ -1,7 +1,7 @@
 /* Handles DescribeCluster. Also gives other handlers the clients' view of brokers, partitions and permissions. */
 #include "cluster.h"
 #include "base/check.h"
-#include "base/ip.h"
+#include "base/text/ip.h"
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"
 #include "broker/node/node.h"

@@ -2,7 +2,7 @@
  * encoded in steps, and equal requests for all topics share the encoded list (request/long_response.h). If a broker
  * has just died, the response waits for the election of new leaders (node/lost_brokers.h). */
 #include "base/check.h"
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "broker/api/auto_topic.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"

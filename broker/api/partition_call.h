@@ -1,7 +1,7 @@
 /* Helpers for handlers of requests that name partitions. The main one finds a partition, and checks that the
  * client may access it and that this broker leads it. */
 #pragma once
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "broker/data/replica/scatter.h"
 #include "broker/request/request.h"
 #include "metadata/topic_name.h"

@@ -1,5 +1,5 @@
 #include "topic_rules.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "config/topic_config.h"
 
 struct topic_rules_cache *topic_rules_new(const struct net_loop *net)

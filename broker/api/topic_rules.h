@@ -3,7 +3,7 @@
  * Memory: one row for each topic that was produced to. All rows are dropped when any setting changes or a topic
  *         is deleted (topic_rules_on_new_image). */
 #pragma once
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "broker/node/node.h"
 #include "log/log.h"
 #include "proto/batch.h"

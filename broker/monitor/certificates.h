@@ -1,6 +1,6 @@
 /* When the certificates expire that a node uses for new connections. */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "broker/node/node.h"
 #include "net/tls.h"
 

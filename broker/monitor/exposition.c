@@ -1,6 +1,6 @@
 #include "broker/monitor/exposition.h"
-#include "base/prometheus.h"
-#include "base/text.h"
+#include "base/text/prometheus.h"
+#include "base/text/text.h"
 #include "base/version.h"
 #include "proto/wire.h"
 #include "proto_gen.h"

@@ -1,6 +1,6 @@
 #include "broker/monitor/group_details.h"
 #include "base/call.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "broker/monitor/status.h"
 #include <proto_gen.h>
 #include <stdlib.h>

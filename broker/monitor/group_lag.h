@@ -9,7 +9,7 @@
  * Memory: the result is in the arena, and has the names of topics from the image.
  * Always: if a broker doesn't respond within GROUP_LAG_MS, only the lag of its partitions is missing. */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "broker/monitor/share_survey.h"
 #include "broker/peer/end_offsets.h"
 

@@ -1,7 +1,7 @@
 #include "broker/monitor/monitor.h"
 #include "base/call.h"
 #include "base/check.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "broker/control/controller/control.h"
 #include "broker/monitor/collect.h"
 #include "broker/monitor/exposition.h"

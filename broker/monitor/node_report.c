@@ -1,5 +1,5 @@
 #include "broker/monitor/node_report.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "base/trace.h"
 #include "base/version.h"
 #include "broker/control/controller/control.h"

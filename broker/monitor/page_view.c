@@ -1,5 +1,5 @@
 #include "broker/monitor/page_view.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "broker/monitor/cluster_health.h"
 #include "broker/peer/dial.h"
 #include "cluster/balancer_status.h"

@@ -21,7 +21,7 @@
  * Loop:   the monitor's.
  * Memory: long lists are truncated at the limits below; topics with a problem come first. */
 #pragma once
-#include "base/json.h"
+#include "base/text/json.h"
 #include "broker/monitor/cluster_health.h"
 #include "broker/monitor/page_view.h"
 #include "cluster/findings.h"

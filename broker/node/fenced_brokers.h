@@ -5,7 +5,7 @@
  * move to the new leaders.
  * Loop: each loop with connections has its own, and fills it from the images that it adopts. */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 
 enum { FENCED_RECENTLY_MS = 3000 };
 

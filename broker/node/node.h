@@ -11,7 +11,7 @@
  *   pool      DISK loops, started on demand: everything that may block or takes long (base/pool.h). Its queues:
  *               of each log directory   syncs, reads, opening logs, background work     (storage/jobs.h)
  *               of each loop            lookups, TLS handshakes, logins                 (net/host_lookup.h, request/internal.h)
- *               of the node             long work on records                            (base/unpacker.h)
+ *               of the node             long work on records                            (base/compression/unpacker.h)
  *                                       writing the epoch journal                       (storage/epoch_writer.h)
  *                                       reloading certificates and limits               (server/reload.c)
  *                                       the monitor's look at the process and the disks (monitor/system.h)
@@ -26,8 +26,8 @@
  *         that waited for a message must read them again.
  * Start:  server/start.c and server/stop.c have the order of the start and of the stop. parts.def lists what they carry along. */
 #pragma once
+#include "base/containers/map.h"
 #include "base/io.h"
-#include "base/map.h"
 #include "broker/node/fenced_brokers.h"
 #include "broker/node/state_memory.h"
 #include "config/config.h"
@@ -152,14 +152,14 @@ struct node {
     int n_net;
     struct serving_loops *serving; /* NULL: not a broker, or the metadata isn't loaded yet */
     struct pool *pool;
-    struct unpacker *unpacker; /* base/unpacker.h; NULL if `serving` is */
+    struct unpacker *unpacker; /* base/compression/unpacker.h; NULL if `serving` is */
     struct bucket *bucket;     /* bucket/store/bucket.h; NULL: not a broker, or bucket.url isn't set */
     struct bucket_health *bucket_health; /* node/bucket_health.h; NULL if `bucket` is */
 
     /* shared by the control plane and the data plane */
     struct net_shared *net_shared;          /* request/net.h: listeners, limits and the table of APIs */
     const struct authorizer *authorizer;    /* security/authorize.h; NULL: everything is allowed */
-    struct accounts *accounts;              /* base/account.h */
+    struct accounts *accounts;              /* base/fairness/account.h */
     struct quotas *quotas;                  /* security/quotas.h */
     struct client_security *to_brokers;     /* peer/dial.h; NULL: plain text */
     struct client_security *to_controllers; /* peer/dial.h; NULL: plain text */

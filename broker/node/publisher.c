@@ -1,7 +1,7 @@
 #include "broker/node/publisher.h"
 #include "base/check.h"
+#include "base/containers/vector.h"
 #include "base/trace.h"
-#include "base/vector.h"
 #include "config/rows.h"
 #include "metadata/balancing.h"
 #include <stdio.h>

@@ -2,7 +2,7 @@
  * other. registration/ receives the reports and takes them to the controller; the result comes back with a later image.
  * Loop: any. The inboxes are set before the first serving loop starts. */
 #pragma once
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "broker/node/partition_id.h"
 #include "metadata/election/election.h"
 

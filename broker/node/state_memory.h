@@ -1,5 +1,5 @@
 /* A node's memory for groups, transactional ids and metadata. Each kind of state may use a part of the machine's or the cgroup's
- * memory. base/growth.h has the rule that enforces this.
+ * memory. base/fairness/growth.h has the rule that enforces this.
  * Loop: any. */
 #pragma once
 #include "base/io.h"

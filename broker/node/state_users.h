@@ -2,8 +2,8 @@
  * Loop:   any. Both functions look at every user.
  * Memory: from the arena, names included. */
 #pragma once
-#include "base/account.h"
-#include "base/vector.h"
+#include "base/containers/vector.h"
+#include "base/fairness/account.h"
 #include "broker/node/node.h"
 
 struct state_entry {

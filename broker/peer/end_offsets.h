@@ -6,7 +6,7 @@
  * Order:  done() runs once, never inside a function of this header.
  * Always: if a leader doesn't respond, only the offsets of its partitions are unknown. */
 #pragma once
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "broker/peer/channel.h"
 #include "metadata/image.h"
 

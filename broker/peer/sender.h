@@ -13,8 +13,8 @@
  *         2. the kind may use an item's link only while the item is idle
  *         3. after sender_stop() no request leaves, and each item that is queued or retried fails */
 #pragma once
-#include "base/deadlines.h"
-#include "base/turns.h"
+#include "base/containers/deadlines.h"
+#include "base/fairness/turns.h"
 #include "broker/peer/user_channels.h"
 
 struct send_queue;

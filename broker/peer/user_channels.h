@@ -7,7 +7,7 @@
  *         2. a user gets the first of the channels that have the fewest users. So it shares one only if all are in use, and a sole
  *            user needs only the first */
 #pragma once
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "broker/peer/channel.h"
 
 enum { USER_CHANNELS = 4 };

@@ -1,6 +1,6 @@
 #include "broker/request/budget.h"
 #include "base/check.h"
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "base/time.h"
 
 enum { WANTED_NS = NS_PER_S };

@@ -1,5 +1,5 @@
 #include "broker/request/client_log.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "broker/request/internal.h"
 #include <stdio.h>
 

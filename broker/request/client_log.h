@@ -6,7 +6,7 @@
  *
  * Loop: that of the log. */
 #pragma once
-#include "base/ip.h"
+#include "base/text/ip.h"
 #include "base/trace.h"
 
 enum { CLIENT_LINES_MAX = 20, CLIENT_LOG_S = 10, CLIENT_LOG_ROWS = 256, CLIENT_NAME_MAX = 264 };

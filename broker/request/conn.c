@@ -9,7 +9,7 @@
  * 2. A connection waits for memory only between a frame's length and its body.
  * 3. Responses are sent in the order of requests: in_send holds the first ones, `requests` the rest. */
 #include "base/call.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "broker/request/internal.h"
 #include "proto/bigend.h"
 #include "proto_gen.h"

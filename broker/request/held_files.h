@@ -6,7 +6,7 @@
  *         2. a fetch's first file may use the reserve for existing items. So near the limit, fetches get fewer partitions, but go on
  *         3. only an ordinary user is ever refused a first file. Without logins, one client could stop all others that way */
 #pragma once
-#include "base/account.h"
+#include "base/fairness/account.h"
 #include <stdatomic.h>
 
 struct request;

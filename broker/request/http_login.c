@@ -1,5 +1,5 @@
 #include "broker/request/http_login.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "broker/request/http_port.h"
 #include "metadata/acl.h"
 #include "metadata/image.h"

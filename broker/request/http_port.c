@@ -1,5 +1,5 @@
 #include "broker/request/http_port.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "broker/request/internal.h"
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 /* Shared by the files of this folder; nobody else includes it. */
 #pragma once
 #include "base/check.h"
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "base/trace.h"
 #include "broker/request/audit_backlog.h"
 #include "broker/request/budget.h"

@@ -1,5 +1,5 @@
 /* Computes the network limits from the settings: connections, their rate, their idle time, and request sizes. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "broker/request/http_port.h"
 #include "broker/request/internal.h"
 

@@ -3,9 +3,9 @@
  * Memory: one row for each API, error and topic that has occurred. Rows of deleted topics are removed as new
  *         ones are added. */
 #pragma once
-#include "base/histogram.h"
-#include "base/map.h"
-#include "base/vector.h"
+#include "base/containers/histogram.h"
+#include "base/containers/map.h"
+#include "base/containers/vector.h"
 #include "broker/request/stopwatch.h"
 #include "metadata/image.h"
 

@@ -7,8 +7,8 @@
  * Loop:   the connections'.
  * Memory: a struct pending_conn is part of its connection. */
 #pragma once
+#include "base/containers/map.h"
 #include "base/io.h"
-#include "base/map.h"
 
 struct conn;
 struct pending_group;

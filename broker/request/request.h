@@ -19,9 +19,9 @@
  *         closes.
  * Always: a handler calls authorize() for each resource before it shows or changes anything of it. */
 #pragma once
-#include "base/account.h"
+#include "base/containers/vector.h"
+#include "base/fairness/account.h"
 #include "base/io.h"
-#include "base/vector.h"
 #include "broker/request/net_counts.h"
 #include "broker/security/authorize.h"
 #include "proto/wire.h"

@@ -1,5 +1,5 @@
 #include "broker/security/authorize.h"
-#include "base/account.h"
+#include "base/fairness/account.h"
 #include "metadata/acl_settings.h"
 
 const struct principal principal_anonymous = {

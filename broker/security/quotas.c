@@ -1,6 +1,6 @@
 #include "broker/security/quotas.h"
-#include "base/ip.h"
-#include "base/map.h"
+#include "base/containers/map.h"
+#include "base/text/ip.h"
 #include <stdatomic.h>
 
 enum { METERS = 8192, SPARE_METERS = 1024, PROBES = 16, WINDOWS_MAX = 1000, NS_A_PERCENT = 10000000 };

@@ -1,8 +1,8 @@
 /* Implements forming.h: sends NodeIdentity requests to the other machines, and responds to theirs on the controller listener. */
 #include "broker/server/forming.h"
-#include "base/account.h"
 #include "base/call.h"
-#include "base/text.h"
+#include "base/fairness/account.h"
+#include "base/text/text.h"
 #include "broker/api/handlers.h"
 #include "broker/monitor/port.h"
 #include "broker/peer/channel.h"

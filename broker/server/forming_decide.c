@@ -1,5 +1,5 @@
 #include "base/check.h"
-#include "base/ip.h"
+#include "base/text/ip.h"
 #include "broker/server/forming.h"
 #include "config/rows.h"
 #include <stdarg.h>

@@ -5,7 +5,7 @@
  * Loop:   the main thread, before any loop; it may ask a name server.
  * Memory: from the arena. */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "broker/server/secured.h"
 #include "config/config.h"
 

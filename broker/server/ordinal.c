@@ -1,5 +1,5 @@
 #include "broker/server/ordinal.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include <ctype.h>
 
 const char *ordinal_expand(struct arena *a, const char *text, int ordinal)

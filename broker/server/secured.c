@@ -1,6 +1,6 @@
 #include "broker/server/secured.h"
-#include "base/crypto.h"
-#include "base/text.h"
+#include "base/crypto/crypto.h"
+#include "base/text/text.h"
 #include "base/whole_file.h"
 #include "config/providers.h"
 #include "config/rows.h"

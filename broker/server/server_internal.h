@@ -4,7 +4,7 @@
  * Loop: the control loop, unless a stage or a comment names another one. */
 #pragma once
 #include "base/call.h"
-#include "base/crypto.h"
+#include "base/crypto/crypto.h"
 #include "base/trace.h"
 #include "broker/control/controller/control.h"
 #include "broker/control/controller/initial_state.h"

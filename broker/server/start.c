@@ -4,9 +4,9 @@
  * the state of a previous run. A node without the broker role has no partitions and doesn't wait for its registration. A node
  * without the controller role has no controller listener, and fetches the metadata log from the voters. */
 #include "base/check.h"
-#include "base/ip.h"
+#include "base/compression/unpacker.h"
 #include "base/pool.h"
-#include "base/unpacker.h"
+#include "base/text/ip.h"
 #include "base/version.h"
 #include "broker/api/handlers.h"
 #include "broker/api/transactions/init_producer_id.h"

@@ -1,7 +1,7 @@
 /* Creates the loops of a node at its start and frees them at its end. */
 #include "base/check.h"
+#include "base/compression/unpacker.h"
 #include "base/pool.h"
-#include "base/unpacker.h"
 #include "broker/control/registration/log_reports.h"
 #include "broker/peer/channel.h"
 #include "broker/server/server_internal.h"

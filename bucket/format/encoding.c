@@ -1,6 +1,6 @@
 /* Numbers, references and documents as bytes. encoding.h has the layouts. */
 #include "bucket/format/encoding.h"
-#include "base/codec.h"
+#include "base/compression/codec.h"
 #include "proto/bigend.h"
 
 enum { COMPRESS_FROM_BYTES = 16 << 10, SEAL_BYTES = 8 };

@@ -2,9 +2,9 @@
  *
  *     packs/5f/01000001a6…                                  5f ends the random part; likewise all kinds but points
  *     points/0000000042-2027-01-01T17-24-05Z-05000001a6…    the point's number, and its time in UTC */
-#include "base/calendar.h"
-#include "base/codec.h"
-#include "base/text.h"
+#include "base/compression/codec.h"
+#include "base/text/calendar.h"
+#include "base/text/text.h"
 #include "bucket/format/encoding.h"
 #include "bucket/format/point.h"
 #include "proto/bigend.h"

@@ -1,6 +1,6 @@
 /* Gives groups their saved offsets, with Kafka's ordinary requests. An offset that a group has already stays: so a repeated restore
  * rewinds nobody, and isn't refused by the members that have joined since. Offsets get no leader epoch, because the old ones are gone. */
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "bucket/restore/internal.h"
 
 enum { COMMITS_AT_ONCE = 64, COMMIT_OFFSETS_MAX = 200 };

@@ -1,6 +1,6 @@
 /* What the files of a restore share. A function that returns false or NULL has set r->err, and the first error stays. */
 #pragma once
-#include "base/text.h"
+#include "base/text/text.h"
 #include "bucket/restore/restore.h"
 #include "config/topic_config.h"
 #include "proto_gen.h"

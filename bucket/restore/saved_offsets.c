@@ -1,6 +1,6 @@
 /* Replays the point's __consumer_offsets and __share_group_state, for the offsets of groups in the topics that are restored. Of the two
  * records for one key, the later one counts. A transaction's records count once its commit marker has come. */
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "bucket/restore/internal.h"
 #include "log/producers/marker.h"
 #include <stdlib.h>

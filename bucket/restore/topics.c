@@ -1,5 +1,5 @@
 /* Chooses the topics of a restore, adapts their settings to the cluster, creates them, and opens them to clients. */
-#include "base/properties.h"
+#include "base/text/properties.h"
 #include "bucket/restore/internal.h"
 #include "metadata/kinds/tiers.h"
 #include "metadata/topic_name.h"

@@ -1,6 +1,6 @@
 /* What both kinds of bucket have in common: names, cancellation, counts, and the check. */
-#include "base/codec.h"
-#include "base/text.h"
+#include "base/compression/codec.h"
+#include "base/text/text.h"
 #include "bucket/store/internal.h"
 #include <inttypes.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 /* Fetches and renews keys. Messages quote only the code of a refusal, because its text may repeat a token. */
 #include "bucket/store/credentials.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "base/whole_file.h"
 #include "bucket/store/xml.h"
 #include "schema/document.h"

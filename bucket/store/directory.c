@@ -3,7 +3,7 @@
  * It is written as ROOT/FOLDER/.writing-TIME-RANDOM, synced and renamed. Each write removes such files that are an hour old. If a wrong
  * clock removes one too early, its rename fails, and nothing worse.
  * ROOT is never created. Without it every call fails, so a file system that isn't mounted doesn't look like an empty bucket. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "base/whole_file.h"
 #include "bucket/store/internal.h"
 #include <inttypes.h>

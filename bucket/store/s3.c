@@ -1,9 +1,9 @@
 /* A bucket on a server that speaks S3. It needs five requests: PutObject, GetObject, DeleteObject, CopyObject and ListObjectsV2.
  * Each can be repeated without harm, so every failure is retried, except for a missing object and a refused key.
  * Valid names need no encoding in a path. */
-#include "base/crypto.h"
-#include "base/crypto_md5.h"
-#include "base/text.h"
+#include "base/crypto/crypto.h"
+#include "base/crypto/crypto_md5.h"
+#include "base/text/text.h"
 #include "base/whole_file.h"
 #include "bucket/store/credentials.h"
 #include "bucket/store/internal.h"

@@ -1,9 +1,9 @@
 /* Signs requests as "Authenticating Requests (AWS Signature Version 4)" in the reference of S3 describes it. */
 #include "bucket/store/signature.h"
-#include "base/calendar.h"
 #include "base/check.h"
-#include "base/crypto.h"
-#include "base/text.h"
+#include "base/crypto/crypto.h"
+#include "base/text/calendar.h"
+#include "base/text/text.h"
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 /* A strict reader for a small part of XML. */
 #include "bucket/store/xml.h"
-#include "base/text.h"
+#include "base/text/text.h"
 
 enum { DEPTH_MAX = 8 };
 

@@ -10,7 +10,7 @@
  *
  * Pure. Memory: from the arena; only the newest HISTORY_SPANS_MAX spans are kept. */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "bucket/format/object.h"
 
 enum { HISTORY_SPANS_MAX = 16384 };

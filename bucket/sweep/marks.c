@@ -1,6 +1,6 @@
 /* Follows the arrows of format/object.h. It reads no pack and no snapshot. */
 #include "bucket/sweep/marks.h"
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "metadata/kinds/tiers.h"
 #include <sys/param.h>
 

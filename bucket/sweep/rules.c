@@ -1,6 +1,6 @@
 /* Expiry and candidates. Two objects with the same key are both kept if one is needed. */
 #include "bucket/sweep/rules.h"
-#include "base/codec.h"
+#include "base/compression/codec.h"
 #include <stdlib.h>
 #include <sys/param.h>
 

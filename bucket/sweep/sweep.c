@@ -1,6 +1,6 @@
 /* One round of a sweeper. sweep.h has the rules. */
 #include "bucket/sweep/sweep.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "bucket/sweep/hold.h"
 #include "bucket/sweep/marks.h"
 #include "proto/restore_codes.h"

@@ -1,6 +1,6 @@
 /* The urgent goals: to empty brokers, to spread partitions over racks, and to relieve full disks. Each finds replicas that must move,
  * the largest first, and puts them where they need not move again. */
-#include "base/units.h"
+#include "base/text/units.h"
 #include "cluster/findings.h"
 #include "cluster/plan/draft.h"
 

@@ -1,5 +1,5 @@
 #include "log/clean/map.h"
-#include "base/siphash.h"
+#include "base/crypto/siphash.h"
 
 enum { SLOTS_MIN = 2 };
 enum { BITMAP_SHARE = 32 }; /* of the memory: by default 4 MiB, for 33 million offsets */

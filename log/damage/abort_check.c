@@ -1,5 +1,5 @@
 #include "log/damage/abort_check.h"
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "log/log_internal.h"
 #include "log/producers/marker.h"
 #include "log/producers/snapshot_files.h"

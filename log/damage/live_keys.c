@@ -1,6 +1,6 @@
 #include "log/damage/live_keys.h"
-#include "base/codec.h"
-#include "base/siphash.h"
+#include "base/compression/codec.h"
+#include "base/crypto/siphash.h"
 #include "log/clean/batch.h"
 #include "log/producers/marker.h"
 #include <stdlib.h>

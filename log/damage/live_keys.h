@@ -10,7 +10,7 @@
  * Always: a pass covers a range of the keys' hashes. It halves that range when it runs out of memory.
  * Memory: about `bytes`, and one record. */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "proto/batch.h"
 
 struct key_record {

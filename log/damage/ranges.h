@@ -1,6 +1,6 @@
 /* A set of offsets, as sorted ranges that neither overlap nor touch. Pure. A zeroed set is empty. */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 
 struct offset_range {
     int64_t first;

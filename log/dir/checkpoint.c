@@ -1,5 +1,5 @@
 #include "log/dir/checkpoint.h"
-#include "base/codec.h"
+#include "base/compression/codec.h"
 #include "base/whole_file.h"
 #include <inttypes.h>
 #include <stdio.h>

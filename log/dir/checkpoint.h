@@ -15,8 +15,8 @@
  * Loop:   one at a time.
  * Memory: one row for each partition, until checkpoint_drop(). */
 #pragma once
+#include "base/containers/map.h"
 #include "base/io.h"
-#include "base/map.h"
 
 #define CHECKPOINT_RECOVERY  "recovery-point-offset-checkpoint"
 #define CHECKPOINT_LOG_START "log-start-offset-checkpoint"

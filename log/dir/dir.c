@@ -1,6 +1,6 @@
 #include "log/dir/dir.h"
-#include "base/properties.h"
-#include "base/text.h"
+#include "base/text/properties.h"
+#include "base/text/text.h"
 #include "base/whole_file.h"
 #include "log/dir/checkpoint.h"
 #include <inttypes.h>

@@ -1,6 +1,6 @@
 #include "log/dir/epoch_journal.h"
+#include "base/containers/map.h"
 #include "base/cover.h"
-#include "base/map.h"
 #include "base/whole_file.h"
 #include "log/dir/reserve.h"
 #include "proto/batch.h"

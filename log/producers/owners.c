@@ -2,11 +2,11 @@
  * So many partitions give a user no more room, and a log is also protected where one administrator has created all topics.
  *
  * 1. When there are too many producers, the largest logs of the largest owners forget some.
- * 2. A producer with an open transaction can't be forgotten. So open transactions are limited by base/growth.h, and what that
+ * 2. A producer with an open transaction can't be forgotten. So open transactions are limited by base/fairness/growth.h, and what that
  *    reserves for existing items goes to the logs that have few.
  * 3. Every log may have LOG_TRANSACTIONS_FEW. */
 #include "base/check.h"
-#include "base/growth.h"
+#include "base/fairness/growth.h"
 #include "log/log_internal.h"
 
 struct log_owner {

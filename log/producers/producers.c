@@ -1,6 +1,6 @@
 #include "log/producers/producers.h"
 #include "base/check.h"
-#include "base/map.h"
+#include "base/containers/map.h"
 #include <stdlib.h>
 
 int32_t producer_sequence_add(int32_t sequence, int32_t n)

@@ -1,6 +1,6 @@
 #include "log/producers/snapshot_files.h"
 #include "base/check.h"
-#include "base/codec.h"
+#include "base/compression/codec.h"
 #include "base/whole_file.h"
 #include "proto/bigend.h"
 #include <stdio.h>

@@ -16,8 +16,8 @@
  * Loop:   the log's own.
  * Memory: the file's bytes while it is read or written. */
 #pragma once
+#include "base/containers/vector.h"
 #include "base/io.h"
-#include "base/vector.h"
 #include "log/producers/producers.h"
 
 /* The offsets of a partition's snapshot files, in ascending order. */

@@ -1,6 +1,6 @@
 #include "metadata/decide/change.h"
 #include "base/check.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "metadata/balancing.h"
 #include "metadata/election/reported_logs.h"
 #include "metadata/election/witnesses.h"

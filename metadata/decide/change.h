@@ -25,7 +25,7 @@
  * Always: after changer_emit_change(), ISR and ELR are subsets of the replicas and don't overlap; the leader is in the
  *         ISR, or -1. */
 #pragma once
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "metadata/decide/decide.h"
 #include "metadata/decide/walk.h"
 

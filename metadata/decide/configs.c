@@ -2,8 +2,8 @@
  * (controller.h) say which values are valid. All changes of one resource are checked before its first record is
  * written, so no resource is refused halfway. */
 #include "base/check.h"
-#include "base/map.h"
-#include "base/text.h"
+#include "base/containers/map.h"
+#include "base/text/text.h"
 #include "metadata/balancing.h"
 #include "metadata/decide/decide.h"
 #include "metadata/decide/walk.h"

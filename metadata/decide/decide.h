@@ -1,6 +1,6 @@
 /* Helpers that the decisions share: errors in responses, checks, and replica placement. */
 #pragma once
-#include "base/growth.h"
+#include "base/fairness/growth.h"
 #include "metadata/controller.h"
 
 /* An error in a response. text null: Kafka sends none. */
@@ -43,7 +43,7 @@ struct api_error spend_mutations(struct ctl_out *o, int strict_since, int64_t pa
 int32_t mutations_delay_ms(const struct ctl_out *o); /* for the response's ThrottleTimeMs */
 
 /* Call this before records that add to the metadata. E_POLICY_VIOLATION: rules->memory_max leaves o->user no room
- * (base/growth.h). Call it only for requests of clients: broker registrations and leader changes must always succeed. */
+ * (base/fairness/growth.h). Call it only for requests of clients: broker registrations and leader changes must always succeed. */
 struct api_error reserve_memory(const struct image *tip, struct ctl_out *o, struct growth growth);
 /* Returns how many bytes these changes add to the settings of a resource. */
 size_t configs_growth(const struct image *tip, struct slice owner, enum config_resource type,

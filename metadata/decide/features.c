@@ -2,7 +2,7 @@
  * refused. The error names what would be lost, except for metadata.version. kraft.version belongs to the quorum:
  * the decision only writes a record that asks for the new level. The leader of the quorum then raises it
  * (quorum_upgrade_kraft_version()). */
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "metadata/decide/change.h"
 #include "proto_gen.h"
 #include <stdarg.h>

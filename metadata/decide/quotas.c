@@ -1,5 +1,5 @@
 /* Decides AlterClientQuotas with Kafka's rules and messages. */
-#include "base/ip.h"
+#include "base/text/ip.h"
 #include "metadata/decide/decide.h"
 #include "metadata/mentions.h"
 #include "metadata/quota.h"

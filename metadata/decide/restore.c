@@ -1,7 +1,7 @@
 /* Decides RestoreMetadata. The cluster-wide setting restore.progress holds a stage and a point, as in "filling POINT". A stage never
  * falls, so a late request or a second tool can't repeat what is done. */
-#include "base/crypto.h"
-#include "base/text.h"
+#include "base/crypto/crypto.h"
+#include "base/text/text.h"
 #include "metadata/decide/decide.h"
 #include "metadata/kinds/tiers.h"
 #include "metadata/topic_name.h"

@@ -1,7 +1,7 @@
 /* AlterUserScramCredentials: sets and deletes the SCRAM credentials of users. The
  * client sends the salted password, and the metadata stores only keys that are derived
  * from it. As in Kafka, a request may name a user once, also if it has several mechanisms. */
-#include "base/crypto.h"
+#include "base/crypto/crypto.h"
 #include "metadata/decide/decide.h"
 #include "metadata/mentions.h"
 #include "proto_gen.h"

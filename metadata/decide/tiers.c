@@ -6,7 +6,7 @@
  * 4. Turning tiering off begins a new leader epoch, so that no earlier request counts when it is turned on again.
  * 5. An operator's tool may install any catalog, with any offsets. Rules 2 and 3 hold for it too. */
 #include "metadata/kinds/tiers.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "metadata/decide/decide.h"
 #include "metadata/image_check.h"
 

@@ -1,7 +1,7 @@
 /* Decides CreateTopics and CreatePartitions with Kafka's rules and messages. Everything about a topic is checked
  * before its first record is written, so no topic is refused halfway. */
 #include "base/check.h"
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "metadata/decide/decide.h"
 #include "metadata/mentions.h"
 #include "metadata/topic_name.h"

@@ -1,5 +1,5 @@
 #include "metadata/election/reported_logs.h"
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "metadata/decide/decide.h"
 #include "metadata/election/witnesses.h"
 #include "proto_gen.h"

@@ -1,4 +1,4 @@
-/* How much of the metadata counts in each user's account (base/account.h).
+/* How much of the metadata counts in each user's account (base/fairness/account.h).
  *
  * 1. A topic, a partition and a setting belong to the user whose request has written them. So whoever enlarges another's topic
  *    pays for that. A delegation token belongs to its requester.

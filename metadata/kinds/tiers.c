@@ -1,5 +1,5 @@
 #include "metadata/kinds/tiers.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "metadata/kinds/kinds.h"
 
 /* Sums of offsets or of sizes don't overflow below this. */

@@ -2,8 +2,8 @@
  * client*.c include this header. */
 #pragma once
 #include "base/check.h"
-#include "base/map.h"
-#include "base/vector.h"
+#include "base/containers/map.h"
+#include "base/containers/vector.h"
 #include "net/client/client.h"
 #include "net/client/client_security.h"
 #include "net/stream.h"

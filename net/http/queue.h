@@ -8,7 +8,7 @@
  *         3. a request that is displaced, or has waited for HTTP_QUEUE_MS, gets a 503
  *         4. while a user who has no turn waits, a turn that has waited HTTP_SLOW_MS in all for its client loses its connection */
 #pragma once
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "net/http/server.h"
 
 enum { HTTP_QUEUE_MS = 20000, HTTP_SLOW_MS = 2000 };

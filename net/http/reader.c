@@ -1,6 +1,6 @@
 #include "net/http/reader.h"
 #include "base/check.h"
-#include "base/text.h"
+#include "base/text/text.h"
 
 /* ---- What differs between the two libraries ---- */
 

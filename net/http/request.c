@@ -1,5 +1,5 @@
 #include "net/http/request.h"
-#include "base/text.h"
+#include "base/text/text.h"
 
 /* Takes lines off `rest`, up to the next header of that name, and returns its value. */
 static struct slice take_header(struct slice *rest, const char *name)

@@ -10,9 +10,9 @@
  * 4. ENDING drops what the client may still send. Closing at once would reset the connection, and lose the response. */
 #include "net/http/server.h"
 #include "base/check.h"
-#include "base/ip.h"
-#include "base/map.h"
-#include "base/text.h"
+#include "base/containers/map.h"
+#include "base/text/ip.h"
+#include "base/text/text.h"
 #include "net/http/reader.h"
 #include "net/stream.h"
 #include <stdio.h>

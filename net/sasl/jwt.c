@@ -1,5 +1,5 @@
 #include "net/sasl/jwt.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include <jansson.h>
 #include <stdatomic.h>
 #include <stdio.h>

@@ -8,7 +8,7 @@
  * Limits: only the header is parsed before the signature has been verified, and it may have JWT_HEADER_MAX bytes. Parsed JSON takes up
  *         to 80 times the memory of its text. Tokens and key sets may be nested JWT_DEPTH_MAX levels deep. */
 #pragma once
-#include "base/crypto.h"
+#include "base/crypto/crypto.h"
 #include "base/err.h"
 #include "net/security_settings.h"
 

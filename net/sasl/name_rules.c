@@ -1,6 +1,6 @@
 #include "net/sasl/name_rules.h"
-#include "base/regex.h"
-#include "base/utf8.h"
+#include "base/text/regex.h"
+#include "base/text/utf8.h"
 #include <stdio.h>
 
 enum { RULES_MAX = 64 };

@@ -1,7 +1,7 @@
 /* Reads the SASL settings of listeners and clients, and implements both sides of each mechanism. */
 #include "net/sasl/sasl.h"
 #include "base/check.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "net/jaas.h"
 #include "net/sasl/jwt.h"
 #include "net/sasl/name_rules.h"

@@ -1,5 +1,5 @@
 #include "net/sasl/scram.h"
-#include "base/text.h"
+#include "base/text/text.h"
 
 /* "biws" is "n,," in base64: the client uses no channel binding. */
 static const char no_binding[] = "n,,";

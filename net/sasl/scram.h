@@ -6,7 +6,7 @@
  *
  * Memory: messages are from the arena of their side, which must have no limit. */
 #pragma once
-#include "base/crypto.h"
+#include "base/crypto/crypto.h"
 #include "base/err.h"
 
 enum { SCRAM_ITERATIONS_MIN = 4096, SCRAM_ITERATIONS_MAX = 16384, SCRAM_NONCE = 24 };

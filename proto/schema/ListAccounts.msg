@@ -1,5 +1,5 @@
 # `weir accounts` asks a broker how much memory each user's state takes there. Every broker reports all of the metadata.
-# Kind is enum account_kind of base/account.h. A null User is the common account.
+# Kind is enum account_kind of base/fairness/account.h. A null User is the common account.
 api ListAccounts key=28682 versions=0 flexible=0+ listeners=broker
 
 request

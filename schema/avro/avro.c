@@ -1,5 +1,5 @@
 #include "schema/avro/avro.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "proto/varint.h"
 #include <stdarg.h>
 #include <stdio.h>

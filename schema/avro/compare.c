@@ -1,6 +1,6 @@
 /* Avro's schema resolution: can the reader read all that the writer can write? Logical types play no part, as in Java.
  * A pair of named types counts as readable while it is being compared, which ends the recursion. */
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "schema/avro/avro.h"
 
 enum { PAIR_STEPS = 40 /* limits the memory of the map */ };

@@ -2,8 +2,8 @@
  * 1. the first branch that would be decoded to the same JSON again, so that nothing which was decoded changes its value;
  * 2. or else the branch that it names, as in {"string": "x"};
  * 3. or else the first branch that accepts it. */
-#include "base/text.h"
-#include "base/utf8.h"
+#include "base/text/text.h"
+#include "base/text/utf8.h"
 #include "schema/avro/avro.h"
 #include "schema/values.h"
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* Logical types as readable JSON, and back. One that is unknown or invalid is ignored, as Avro demands. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "base/time.h"
 #include "schema/avro/avro.h"
 #include "schema/values.h"

@@ -1,7 +1,7 @@
 /* From JSON to types, by the rules of Avro's Java library 1.12. A name may be used before its definition: the first mention makes an
  * AVRO_UNDEFINED type, and the end of the definition fills it in. */
-#include "base/map.h"
-#include "base/text.h"
+#include "base/containers/map.h"
+#include "base/text/text.h"
 #include "schema/avro/avro.h"
 #include "schema/values.h"
 #include <ctype.h>

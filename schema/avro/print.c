@@ -1,6 +1,6 @@
 /* Prints a schema as Java's Schema.toString() does, down to escapes and numbers, because Confluent's registry has stored that text. */
-#include "base/map.h"
-#include "base/text.h"
+#include "base/containers/map.h"
+#include "base/text/text.h"
 #include "schema/avro/avro.h"
 #include <math.h>
 #include <stdlib.h>

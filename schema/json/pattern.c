@@ -1,12 +1,12 @@
 #include "schema/json/pattern.h"
-#include "base/regex.h"
-#include "base/utf8.h"
+#include "base/text/regex.h"
+#include "base/text/utf8.h"
 #include "schema/json/value.h"
 #include <stdio.h>
 
 enum { COMPILE_STEPS = 200, MATCH_STEPS = 3, STEPS_PER_PAUSE = 80000, UNICODE_ESCAPE_LEN = 6 };
 
-/* Rewrites what ECMAScript has and base/regex.h refuses: \u0041, and a plain [ or && in a class. */
+/* Rewrites what ECMAScript has and base/text/regex.h refuses: \u0041, and a plain [ or && in a class. */
 static void translate_pattern(struct slice s, struct bytes *out)
 {
     bool in_class = false;

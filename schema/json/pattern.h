@@ -2,7 +2,7 @@
  * Memory: each pattern is compiled at its first use, and kept until js_patterns_drop(). Its text must live as long.
  * Errors: a match that can't be decided ends the work, like an exceeded limit. So `not` can't turn it into a success. */
 #pragma once
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "schema/work.h"
 
 struct js_patterns {

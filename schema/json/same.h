@@ -2,7 +2,7 @@
  * members and the names of definitions don't count.
  * Memory: the caller initializes and drops the map, which remembers verdicts. Nothing recurses, so references may form long chains. */
 #pragma once
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "schema/json/model.h"
 
 struct js_sameness {

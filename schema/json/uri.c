@@ -1,5 +1,5 @@
 #include "schema/json/uri.h"
-#include "base/text.h"
+#include "base/text/text.h"
 
 static size_t scheme_len(const char *uri)
 {

@@ -5,7 +5,7 @@
  * 4. A required field that only one side has.
  * 5. A oneof that loses some of its fields, or that joins fields which the writer can set together.
  * weir also refuses a single number where the writer packs a list, because the reader would drop it as an unknown field. */
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "schema/protobuf/passes.h"
 
 struct pair {

@@ -1,7 +1,7 @@
 /* Records as JSON: proto3's mapping, with the fields' own names. */
-#include "base/crypto.h"
+#include "base/crypto/crypto.h"
+#include "base/text/utf8.h"
 #include "base/time.h"
-#include "base/utf8.h"
 #include "proto/varint.h"
 #include "schema/protobuf/passes.h"
 #include "schema/protobuf/tokens.h"

@@ -1,5 +1,5 @@
 /* JSON as records. Fields are written by number and without needless zeros, as by protobuf's libraries, so that equal keys get equal bytes. */
-#include "base/crypto.h"
+#include "base/crypto/crypto.h"
 #include "base/time.h"
 #include "proto/varint.h"
 #include "schema/protobuf/passes.h"

@@ -1,5 +1,5 @@
 /* Finds a file's imports, and runs the passes. */
-#include "base/crypto.h"
+#include "base/crypto/crypto.h"
 #include "base/include_file.h"
 #include "proto/protobuf.h"
 #include "schema/protobuf/passes.h"

@@ -4,7 +4,7 @@
  * Always: a full name begins with a dot, and has at most PB_NAME_MAX bytes. Messages are nested at most PB_NESTING_MAX deep.
  * Errors: a look-up pays steps, and finds nothing once a limit is exceeded. */
 #pragma once
-#include "base/text.h"
+#include "base/text/text.h"
 #include "file_descriptor.pb-c.h"
 #include "schema/schema.h"
 

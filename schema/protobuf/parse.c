@@ -1,6 +1,6 @@
 /* The grammar of a .proto file. */
-#include "base/map.h"
-#include "base/utf8.h"
+#include "base/containers/map.h"
+#include "base/text/utf8.h"
 #include "schema/protobuf/passes.h"
 #include "schema/protobuf/tokens.h"
 

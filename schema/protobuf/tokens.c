@@ -1,5 +1,5 @@
 #include "schema/protobuf/tokens.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include <ctype.h>
 #include <float.h>
 #include <inttypes.h>

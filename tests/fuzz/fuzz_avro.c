@@ -1,7 +1,7 @@
 /* Avro schemas and records. The input is a byte of flags, a schema, a NUL, a second schema, a NUL, and a record, which is tried both as
  * binary and as JSON. The system's JSON parser isn't instrumented, so the mutator brings in seeds, and puts them in the place of strings.
  * FUZZ_CANARY: a failure when an array with two items has been decoded. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "fuzz.h"
 #include "schema/document.h"
 #include "schema/schema.h"

@@ -4,7 +4,7 @@
  *     input   three lines: a schema, another one that may import it as "first", and the record
  *
  * FUZZ_CANARY: a caller that assumes that compatibility goes both ways. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "fuzz.h"
 #include "schema/schema.h"
 

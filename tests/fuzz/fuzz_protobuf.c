@@ -1,6 +1,6 @@
 /* schema/protobuf. The first byte says what the rest is: a .proto file, a descriptor, a record or JSON. A file or a descriptor may be
  * followed by "~~" and a record of its own. */
-#include "base/crypto.h"
+#include "base/crypto/crypto.h"
 #include "schema/schema.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -4,7 +4,7 @@
  *     input   lines; the first byte of each says what the rest is
  *
  * FUZZ_CANARY: a reader that assumes that no version of another registry has references. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "fuzz.h"
 #include "tests/unit/broker/services/registry/registry_world.h"
 

@@ -4,7 +4,7 @@
  *
  * FUZZ_CANARY: a caller that assumes that no listed name has a slash. */
 #include "base/http_client.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "bucket/store/internal.h"
 #include "fuzz.h"
 #include "tests/sim/sim.h"

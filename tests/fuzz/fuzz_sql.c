@@ -1,6 +1,6 @@
 /* Statements and records through the engine of weir sql, on the cluster in memory.
  * An input is SQL up to its first newline. Each further line is a record: a byte that decides its partition, key and time, then its value. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/tools/sql/memory_cluster.h"
 #include "tools/sql/engine.h"

@@ -3,8 +3,8 @@
  *     input   a byte for the codec, then the payload
  *
  * FUZZ_CANARY: a reader that assumes that the labels of a sample are short. */
-#include "base/text.h"
-#include "base/utf8.h"
+#include "base/text/text.h"
+#include "base/text/utf8.h"
 #include "broker/services/telemetry/series.h"
 #include "fuzz.h"
 #include "tests/wire/otlp.h"

@@ -6,7 +6,7 @@
  *     {"op": "encode", "type": …, "schema": S, "json": "…", "message": …}      its result is in hex
  *
  * The output is {"parsed": true, "ok": true, "result": "…", "why": "", "steps": 12}. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "schema/document.h"
 #include "schema/schema.h"
 #include <stdio.h>

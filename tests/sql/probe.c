@@ -1,7 +1,7 @@
 /* The engine on a cluster in memory, for probe.py. Each line of the input is a request in JSON, and gets a line of JSON. Bytes are hex. */
 #include "base/check.h"
-#include "base/list.h"
-#include "base/text.h"
+#include "base/containers/list.h"
+#include "base/text/text.h"
 #include "tests/unit/tools/sql/memory_cluster.h"
 #include "tools/sql/common/registry.h"
 #include "tools/sql/engine.h"

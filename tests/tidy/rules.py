@@ -27,7 +27,8 @@ WALLS = [(r"broker/(data|services)/.*", r"broker/control/.*", "the data plane in
          (r"tools/(?!node/|lab/|migrate/).*", r"broker/.*", "only the commands that set up a node include the broker"),
          (r"tools/(node|lab|migrate)/.*", r"broker/(?!server/).*", "a command includes only broker/server"),
          (r"(net|cluster)/.*", r"log/.*", "the network and the view of a cluster know no log"),
-         (r"(cluster|schema)/.*", r"base/(io|call|pool|trace)\.h", "this folder is pure")]
+         (r"(cluster|schema|base/text|base/containers|base/crypto)/.*", r"base/(io|call|pool|trace)\.h", "this folder is pure"),
+         (r"base/(text|containers|crypto)/.*", r"base/(compression|fairness|linux)/.*", "this folder is pure")]
 PURE = ("base", "proto", "schema", "log", "metadata", "quorum", "config", "net", "cluster", "bucket", "broker")
 PRODUCT = (*PURE, "tools")
 GENERATED = {"proto_gen.h": "proto", "quorum.pb-c.h": "proto", "otlp.pb-c.h": "proto"}
@@ -35,15 +36,15 @@ GENERATED = {"proto_gen.h": "proto", "quorum.pb-c.h": "proto", "otlp.pb-c.h": "p
 # Headers that one place alone includes.
 SEAMS = [(r"uv\.h|uv/.*", r"base/linux/io_uv\w*\.[ch]"),
          (r"raft\.h|raft/.*", r"quorum/.*"),
-         (r"zstd\w*\.h|lz4\w*\.h|snappy\S*\.h|zlib\.h|xxhash\.h|isa-l\.h|isa-l/.*|igzip\w*\.h|crc\.h", r"base/codec\w*\.c"),
-         (r"pcre2\.h", r"base/regex\.c"),
+         (r"zstd\w*\.h|lz4\w*\.h|snappy\S*\.h|zlib\.h|xxhash\.h|isa-l\.h|isa-l/.*|igzip\w*\.h|crc\.h", r"base/compression/codec\w*\.c"),
+         (r"pcre2\.h", r"base/text/regex\.c"),
          (r"jansson\.h", r"net/sasl/jwt\.c|schema/document\.c|tools/.*"),
          (r"llhttp\.h|http_parser\.h", r"net/http/reader\.c"),
          (r"protobuf-c/.*", r"proto/protobuf\.h"),
          (r"quorum\.pb-c\.h", r"quorum/message_kinds\.h"),
          (r"file_descriptor\.pb-c\.h", r"schema/protobuf/model\.h"),
          (r"otlp\.pb-c\.h", r"broker/services/telemetry/payload\.c"),
-         (r"openssl/.*", r"net/tls\w*\.[ch]|base/crypto\w*\.c|deploy/dist/relocate\.c"),
+         (r"openssl/.*", r"net/tls\w*\.[ch]|base/crypto/crypto\w*\.c|deploy/dist/relocate\.c"),
          (r"gssapi/.*|krb5.*", r"base/linux/io_uv_kerberos\.c"),
          (r"curl/.*", r"base/linux/io_uv_curl\.c"),
          (r"librdkafka/.*|histedit\.h", r"tools/console/program/.*"),
@@ -62,11 +63,11 @@ ALLOWED = re.compile(
 # … and these, each in its place.
 ALLOWED_AT = [(r"base/mem", r"malloc|calloc|realloc|free|aligned_alloc|posix_memalign|malloc_usable_size|(__)?explicit_bzero(_chk)?"),
               (r"base/(mem|check)", r"abort|fprintf|__fprintf_chk|stderr|fflush|fwrite|fputs|fputc"),
-              (r"base/codec\w*", r"ZSTD_\w+|LZ4F?_\w+|LZ4\w+|XXH\w+|snappy_\w+|inflate\w*|deflate\w*|crc32\w*|isal_\w+"),
-              (r"base/ip", r"inet_pton"),
-              (r"base/regex", r"pcre2_\w+"),
+              (r"base/compression/codec\w*", r"ZSTD_\w+|LZ4F?_\w+|LZ4\w+|XXH\w+|snappy_\w+|inflate\w*|deflate\w*|crc32\w*|isal_\w+"),
+              (r"base/text/ip", r"inet_pton"),
+              (r"base/text/regex", r"pcre2_\w+"),
               (r"proto/protobuf|build/gen/\w+\.pb-c", r"protobuf_c_\w+"),
-              (r"base/crypto\w*", r"(EVP|PKCS5|BN|OSSL|ECDSA|ERR|CRYPTO|X509|X509V3|BIO|PEM|ASN1|OPENSSL_sk)_\w+|HMAC|i2d_\w+"),
+              (r"base/crypto/crypto\w*", r"(EVP|PKCS5|BN|OSSL|ECDSA|ERR|CRYPTO|X509|X509V3|BIO|PEM|ASN1|OPENSSL_sk)_\w+|HMAC|i2d_\w+"),
               (r"net/tls\w*", r"(SSL|TLS|BIO|X509|EVP|ERR|PEM|PKCS\d+|ASN1|OBJ|OPENSSL|X509V3|CRYPTO)_\w+|[id]2[id]_\w+|"
                                      r"(a2i|OSSL|X509at|PBE2?PARAM|PBKDF2PARAM)_\w+"),
               (r"net/sasl/jwt|schema/document", r"json_(loadb|delete|(integer|object|array|string|number)_\w+)"),
@@ -80,7 +81,7 @@ BANNED_UV = re.compile(r"uv_(fs_\w+|queue_work|read_start|write2?|try_write2?|tc
 WORDS = [(r"no_sanitize(\b|_)", "switches a sanitizer off"),
          (r"__attribute__\(\(disable_sanitizer", "switches a sanitizer off"),
          (r"reg(ex\.h>(?<=<regex\.h>)|(?<!\wreg)(comp|exec)\()",
-          "uses POSIX's regular expressions, which have no limits; use base/regex.h"),
+          "uses POSIX's regular expressions, which have no limits; use base/text/regex.h"),
          *((rf"{word}\b(?<!\w{word})", "leaves work in the text") for word in ("TODO", "FIXME", "XXX")),
          (r"/(?<![\w.$}]/)(work|root|home|Users)/\w", "names a path of one machine")]
 

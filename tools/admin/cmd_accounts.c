@@ -1,9 +1,9 @@
 /* `weir accounts`: lists users by the memory of their state, shows what one of them owns, and removes what is idle.
  * Items are handled a page at a time, so their number and their names need little memory here and on the brokers. */
-#include "base/account.h"
-#include "base/map.h"
-#include "base/text.h"
-#include "base/units.h"
+#include "base/containers/map.h"
+#include "base/fairness/account.h"
+#include "base/text/text.h"
+#include "base/text/units.h"
 #include "cluster/findings.h"
 #include "proto/owned_codes.h"
 #include "tools/cli/commands.h"

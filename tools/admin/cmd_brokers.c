@@ -1,5 +1,5 @@
 /* `weir log-dirs` and `weir api-versions`: commands that query each broker. */
-#include "base/units.h"
+#include "base/text/units.h"
 #include "tools/admin/cmd_cluster.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"

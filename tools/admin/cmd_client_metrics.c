@@ -1,5 +1,5 @@
 /* `weir client-metrics`: shows and changes the subscriptions, which say which clients push which metrics. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "metadata/image.h"
 #include "tools/admin/cmd_configs.h"
 #include "tools/cli/commands.h"

@@ -1,5 +1,5 @@
 /* `weir topics --describe`: requests the settings of the topics, and their partitions page by page. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "metadata/image.h"
 #include "tools/admin/cmd_topics.h"
 #include "tools/cli/commands.h"

@@ -1,5 +1,5 @@
 /* `weir backup`: lists, verifies and deletes restore points. It needs only the bucket. */
-#include "base/units.h"
+#include "base/text/units.h"
 #include "bucket/format/snapshot.h"
 #include "tools/backup/source.h"
 #include "tools/backup/verify.h"

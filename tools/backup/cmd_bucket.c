@@ -1,7 +1,7 @@
 /* `weir bucket`: compares the bucket with the metadata of a running cluster, gives partitions their forgotten records back, and
  * ends a hold (bucket/sweep/hold.h). */
-#include "base/text.h"
-#include "base/units.h"
+#include "base/text/text.h"
+#include "base/text/units.h"
 #include "bucket/sweep/forgotten.h"
 #include "bucket/sweep/hold.h"
 #include "bucket/sweep/sweep.h"

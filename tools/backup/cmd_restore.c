@@ -1,6 +1,6 @@
 /* `weir restore`: chooses the point, shows the plan and the progress, and gives bucket/restore its requests and threads. */
-#include "base/text.h"
-#include "base/units.h"
+#include "base/text/text.h"
+#include "base/text/units.h"
 #include "bucket/format/snapshot.h"
 #include "bucket/restore/restore.h"
 #include "metadata/topic_name.h"

@@ -1,7 +1,7 @@
 /* Turns the flags of source.h into an open folder and a point. */
 #include "tools/backup/source.h"
-#include "base/properties.h"
-#include "base/text.h"
+#include "base/text/properties.h"
+#include "base/text/text.h"
 #include "tools/cli/moment.h"
 #include "tools/metadata/point.h"
 #include "tools/node/storage.h"

@@ -1,6 +1,6 @@
 #include "tools/cli/flags.h"
 #include "base/check.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "tools/cli/table.h"
 #include <errno.h>
 #include <stdlib.h>

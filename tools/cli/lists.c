@@ -1,5 +1,5 @@
 #include "tools/cli/lists.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include <stdio.h>
 #include <stdlib.h>
 

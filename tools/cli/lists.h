@@ -1,7 +1,7 @@
-/* Parses the values of flags that are lists. Files of properties are parsed by base/properties.h.
+/* Parses the values of flags that are lists. Files of properties are parsed by base/text/properties.h.
  * Loop: any. Memory: from the arena. */
 #pragma once
-#include "base/properties.h"
+#include "base/text/properties.h"
 
 /* Kafka's --add-config: settings separated by commas; square brackets enclose a list. false: `why` says what is wrong. */
 bool properties_parse_inline(struct arena *a, const char *text, struct properties *out, struct bytes *why);

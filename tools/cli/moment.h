@@ -1,7 +1,7 @@
 /* Dates (2026-11-21T10:15Z) and durations (PT1H30M) of ISO 8601, from the command line, in milliseconds.
  * Loop: any. Memory: allocates nothing. */
 #pragma once
-#include "base/duration.h"
+#include "base/text/duration.h"
 #include <stdbool.h>
 #include <stdint.h>
 

@@ -22,7 +22,7 @@
  *         A field without a key, directly in a list, counts as a row. Its template is {}.
  * Loop:   any. Memory: values are copied. Keys are borrowed until their row ends, and a layout until its list ends. */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "tools/cli/table.h"
 
 enum rows_format { ROWS_PLAIN, ROWS_TERMINAL, ROWS_JSON };

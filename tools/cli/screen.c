@@ -1,5 +1,5 @@
 #include "tools/cli/screen.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include <inttypes.h>
 #include <limits.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 #include "tools/cli/short_form.h"
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "tools/cli/table.h"
 
 static const struct form {

@@ -1,7 +1,7 @@
 #include "tools/cli/table.h"
 #include "base/check.h"
-#include "base/crypto.h"
-#include "base/utf8.h"
+#include "base/crypto/crypto.h"
+#include "base/text/utf8.h"
 #include <limits.h>
 #include <sys/param.h>
 

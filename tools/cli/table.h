@@ -1,8 +1,8 @@
 /* Aligned columns of text. Commands use them through rows.h.
  * Loop: any. Memory: a table copies its cells and frees them in table_drop(). */
 #pragma once
-#include "base/json.h"
-#include "base/vector.h"
+#include "base/containers/vector.h"
+#include "base/text/json.h"
 #include <stdio.h>
 
 enum { TABLE_COLUMNS_MAX = 16 };

@@ -138,7 +138,7 @@ bool tool_read_flag_properties(struct tool *t, const char *file_flag, const char
 FILE *tool_file_create(const char *path);
 void tool_exec(struct tool *t, const char *program, const char *command);
 
-/* Java's regular expressions (base/regex.h); the whole name has to match. pattern_new() returns NULL if it has reported an error.
+/* Java's regular expressions (base/text/regex.h); the whole name has to match. pattern_new() returns NULL if it has reported an error.
  * pattern_matches() calls tool_fail() if it takes too long. */
 struct pattern;
 struct pattern *pattern_new(struct tool *t, const char *text);

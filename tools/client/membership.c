@@ -1,5 +1,5 @@
 #include "tools/client/membership.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "metadata/balancing.h"
 #include "tools/client/settings.h"
 

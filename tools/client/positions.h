@@ -1,7 +1,7 @@
 /* Lists of partitions with an offset each, and ListOffsets requests to their leaders.
  * Loop: the main thread, with a session. Memory: from session_arena(); that of positions_parse() is from t->arena. */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "tools/client/session.h"
 
 enum { NO_LEADER = -1, NO_PARTITION = -2 };

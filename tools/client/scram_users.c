@@ -1,5 +1,5 @@
 #include "tools/client/scram_users.h"
-#include "base/crypto.h"
+#include "base/crypto/crypto.h"
 #include "metadata/record.h"
 #include "tools/cli/settings.h"
 #include "tools/client/session.h"

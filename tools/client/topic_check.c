@@ -1,5 +1,5 @@
 #include "tools/client/topic_check.h"
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "tools/cli/short_form.h"
 
 void topic_report_missing(struct tool *t, const char *name)

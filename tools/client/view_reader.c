@@ -1,5 +1,5 @@
 #include "tools/client/view_reader.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "base/version.h"
 #include "cluster/balancer_status.h"
 #include "metadata/image.h"

@@ -7,7 +7,7 @@
  *         2. A record is acknowledged with `type` only if deliver() has returned true for it.
  *         3. An acquired offset without a record is acknowledged as a gap. Whatever is left after an error or a refusal is released. */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "proto/batch.h"
 #include "proto_gen.h"
 

@@ -1,7 +1,7 @@
 /* `weir share-consume`: prints records as a member of a share group. It acknowledges a record only after it has written all of it to
  * stdout. It runs on weir's own client, because Debian's librdkafka has no share groups. */
 #include "base/check.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "base/time.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/short_form.h"

@@ -1,5 +1,5 @@
 #include "tools/console/connect_log.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include <stdio.h>
 #include <stdlib.h>
 

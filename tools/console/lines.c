@@ -1,5 +1,5 @@
 #include "tools/console/lines.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "tools/cli/flags.h"
 
 void line_rules_init(struct line_rules *r)

@@ -14,7 +14,7 @@
  * Loop:   any.
  * Memory: from the heap, until newest_drop(). Texts are copied. */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 
 enum { NEWEST_LOOK_BACK = 16 };
 

@@ -1,6 +1,6 @@
 #include "tools/console/record_format.h"
-#include "base/text.h"
-#include "base/utf8.h"
+#include "base/text/text.h"
+#include "base/text/utf8.h"
 
 static const char *set_format_property(struct record_format *f, const char *name, const char *value)
 {

@@ -1,7 +1,7 @@
 /* Prints records for `weir consume` and `weir share-consume`: as Kafka's formatter properties say, or as JSON.
  * Loop: any. Memory: a format borrows the values of its properties. */
 #pragma once
-#include "base/properties.h"
+#include "base/text/properties.h"
 #include "tools/cli/flags.h"
 #include "tools/cli/rows.h"
 #include "tools/schemas/record_decoder.h"

@@ -1,5 +1,5 @@
 #include "tools/console/sql_format.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "tools/console/sql_table.h"
 #include <sys/param.h>
 

@@ -1,6 +1,6 @@
 #include "tools/console/sql_table.h"
-#include "base/utf8.h"
-#include "base/vector.h"
+#include "base/containers/vector.h"
+#include "base/text/utf8.h"
 #include "tools/metadata/point.h"
 #include <limits.h>
 #include <sys/param.h>

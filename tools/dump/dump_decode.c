@@ -1,5 +1,5 @@
 /* Decodes keys and values for `weir dump`: control records, coordinators' records, metadata records. */
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "proto/bigend.h"
 #include "proto/transaction_status.h"
 #include "tools/dump/dump.h"

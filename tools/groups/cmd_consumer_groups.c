@@ -1,6 +1,6 @@
 /* consumer-groups: flags, --delete, --delete-offsets and --validate-regex. The other actions are in cmd_groups.c (--list),
  * cmd_groups_describe.c (--describe, --watch) and cmd_groups_reset.c. share-groups and streams-groups use them too. */
-#include "base/regex.h"
+#include "base/text/regex.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/groups/streams_groups.h"

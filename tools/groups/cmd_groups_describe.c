@@ -1,7 +1,7 @@
 /* consumer-groups --describe: offsets and lag, members, state; and --watch, the lag as it changes. share-groups and
  * streams-groups run here too, but have tables of their own. */
+#include "base/text/utf8.h"
 #include "base/time.h"
-#include "base/utf8.h"
 #include "tools/cli/commands.h"
 #include "tools/groups/streams_groups.h"
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 #include "tools/groups/groups.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "tools/cli/commands.h"
 #include "tools/groups/share_groups.h"
 #include "tools/groups/streams_groups.h"

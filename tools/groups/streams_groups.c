@@ -1,5 +1,5 @@
 #include "tools/groups/streams_groups.h"
-#include "base/text.h"
+#include "base/text/text.h"
 
 typedef struct StreamsGroupDescribeResponse_Subtopology subtopology;
 

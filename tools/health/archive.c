@@ -1,6 +1,6 @@
 #include "tools/health/archive.h"
 #include "base/check.h"
-#include "base/codec.h"
+#include "base/compression/codec.h"
 #include <limits.h>
 #include <stdio.h>
 

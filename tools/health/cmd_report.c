@@ -2,8 +2,8 @@
  * responds. A node sends those since its start. For the cluster's nodes on this machine, the archive also has what their log file or the
  * journal holds, so it works for a node that doesn't respond and has the lines before a restart. */
 #include "base/http_client.h"
-#include "base/text.h"
-#include "base/units.h"
+#include "base/text/text.h"
+#include "base/text/units.h"
 #include "cluster/diagnosis.h"
 #include "config/config.h"
 #include "net/client/client_security.h"

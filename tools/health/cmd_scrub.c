@@ -1,7 +1,7 @@
 /* `weir scrub`: has the brokers read their logs now, and shows the damage that they find and what becomes of it. With --skip, it has the
  * leader give up records that no replica has. The brokers do the work by themselves (proto/scrub_codes.h); the command polls them. */
-#include "base/text.h"
-#include "base/units.h"
+#include "base/text/text.h"
+#include "base/text/units.h"
 #include "proto/scrub_codes.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"

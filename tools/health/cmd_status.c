@@ -1,7 +1,7 @@
 /* `weir status`: shows the problems of a cluster on one screen: the worst cause first, with its effects and what to do. */
-#include "base/account.h"
-#include "base/text.h"
-#include "base/units.h"
+#include "base/fairness/account.h"
+#include "base/text/text.h"
+#include "base/text/units.h"
 #include "cluster/balancer_status.h"
 #include "cluster/diagnosis.h"
 #include "tools/cli/commands.h"

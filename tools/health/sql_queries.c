@@ -1,6 +1,6 @@
 /* Reads the topics of tools/sql/common/report.h with weir's own client. */
 #include "tools/health/sql_queries.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "tools/cli/screen.h"
 #include "tools/client/positions.h"
 #include "tools/client/record_log.h"

@@ -1,5 +1,5 @@
 /* Apache Kafka as the program of a lab's node. It needs only Java and Kafka's jars, not Kafka's scripts. */
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "base/whole_file.h"
 #include "log/dir/dir.h"
 #include "tools/lab/lab.h"

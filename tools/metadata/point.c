@@ -1,5 +1,5 @@
 #include "tools/metadata/point.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "tools/cli/moment.h"
 #include <stdio.h>
 #include <string.h>

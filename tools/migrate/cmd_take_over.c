@@ -1,5 +1,5 @@
 /* `weir migrate take-over`: permits weir to take over the metadata log of a stopped Kafka controller (quorum/takeover.h). */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "base/trace.h"
 #include "quorum/formatted.h"
 #include "quorum/takeover.h"

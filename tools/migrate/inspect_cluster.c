@@ -1,4 +1,4 @@
-#include "base/text.h"
+#include "base/text/text.h"
 #include "base/time.h"
 #include "cluster/roll.h"
 #include "net/client/client_security.h"

@@ -1,4 +1,4 @@
-#include "base/text.h"
+#include "base/text/text.h"
 #include "broker/server/server.h"
 #include "log/dir/old_format.h"
 #include "tools/cli/settings.h"

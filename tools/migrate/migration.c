@@ -1,5 +1,5 @@
 #include "tools/migrate/migration.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "metadata/features.h"
 #include "metadata/image.h"
 #include "tools/roll/roll_run.h"

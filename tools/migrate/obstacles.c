@@ -1,5 +1,5 @@
 #include "tools/migrate/obstacles.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "cluster/roll.h"
 #include "config/rows.h"
 #include "metadata/features.h"

@@ -1,6 +1,6 @@
 /* `weir settings`: explains the settings of nodes, topics, groups and metrics subscriptions. docs/settings.md and
  * the manual page weir.properties(5) are generated from its output. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "config/rows.h"
 #include "tools/cli/commands.h"
 #include <math.h>

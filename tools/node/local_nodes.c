@@ -1,5 +1,5 @@
 #include "tools/node/local_nodes.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "base/whole_file.h"
 #include "broker/server/node_presets.h"
 #include "config/config.h"

@@ -1,5 +1,5 @@
 #include "tools/node/voter_list.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include <stdarg.h>
 #include <stdio.h>
 

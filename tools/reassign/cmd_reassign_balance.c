@@ -1,5 +1,5 @@
 /* `weir reassign-partitions --balance` and `--replication-factor`: show which replicas would change, and then change them. */
-#include "base/units.h"
+#include "base/text/units.h"
 #include "cluster/balancer_status.h"
 #include "tools/cli/screen.h"
 #include "tools/reassign/cmd_reassign.h"

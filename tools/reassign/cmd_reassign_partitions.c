@@ -1,6 +1,6 @@
 /* `weir reassign-partitions`: moves replicas to other brokers and directories. A file has the new assignment, or
  * --balance or --replication-factor plans it. The brokers copy the replicas, so the moves continue if this command ends or is killed. */
-#include "base/units.h"
+#include "base/text/units.h"
 #include "cluster/balancer_status.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"

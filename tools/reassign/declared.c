@@ -1,6 +1,6 @@
 #include "tools/reassign/declared.h"
-#include "base/json.h"
-#include "base/text.h"
+#include "base/text/json.h"
+#include "base/text/text.h"
 #include <jansson.h>
 #include <stdlib.h>
 

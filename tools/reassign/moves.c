@@ -1,6 +1,6 @@
 #include "tools/reassign/moves.h"
+#include "base/text/units.h"
 #include "base/time.h"
-#include "base/units.h"
 #include "cluster/balancer_status.h"
 #include "tools/cli/screen.h"
 #include <inttypes.h>

@@ -1,8 +1,8 @@
 /* `weir schemas import`: copies another registry. It reads all of the source before it changes the target, and leaves out the versions
  * that the target has already. What the target refuses is reported, and the rest is still copied. What only the target has is
  * reported too, and never deleted. */
-#include "base/map.h"
-#include "base/text.h"
+#include "base/containers/map.h"
+#include "base/text/text.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/settings.h"
 #include "tools/schemas/versions.h"

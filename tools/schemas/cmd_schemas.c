@@ -1,5 +1,5 @@
 /* `weir schemas`: all of its commands but `import`. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/schemas/schema_text.h"

@@ -1,8 +1,8 @@
 #include "tools/schemas/record_decoder.h"
-#include "base/map.h"
-#include "base/text.h"
+#include "base/containers/map.h"
+#include "base/text/text.h"
+#include "base/text/utf8.h"
 #include "base/time.h"
-#include "base/utf8.h"
 #include "tools/schemas/versions.h"
 #include <inttypes.h>
 #include <time.h>

@@ -1,5 +1,5 @@
 #include "tools/schemas/registry_client.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "net/client/client_security.h"
 #include "tools/client/session.h"
 #include <ctype.h>

@@ -1,5 +1,5 @@
 #include "tools/schemas/schema_text.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "schema/document.h"
 #include <sys/param.h>
 

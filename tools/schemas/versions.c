@@ -1,6 +1,6 @@
 #include "tools/schemas/versions.h"
-#include "base/map.h"
-#include "base/text.h"
+#include "base/containers/map.h"
+#include "base/text/text.h"
 #include <inttypes.h>
 
 enum {

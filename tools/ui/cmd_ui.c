@@ -1,5 +1,5 @@
 /* `weir ui`: checks that the cluster can be reached, prints the address of the page, and serves it until Ctrl-C. */
-#include "base/ip.h"
+#include "base/text/ip.h"
 #include "tools/cli/commands.h"
 #include "tools/client/session.h"
 #include "tools/ui/server.h"

@@ -1,6 +1,6 @@
 #include "tools/ui/command.h"
 #include "base/call.h"
-#include "base/json.h"
+#include "base/text/json.h"
 #include "tools/roll/processes.h"
 #include <errno.h>
 #include <signal.h>

@@ -1,6 +1,6 @@
 #include "tools/ui/files.h"
 #include "base/include_file.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "net/http/page_css.h"
 
 #define TYPE_html "text/html"

@@ -1,8 +1,8 @@
 #include "tools/ui/routes.h"
-#include "base/crypto.h"
-#include "base/json.h"
-#include "base/text.h"
-#include "base/vector.h"
+#include "base/containers/vector.h"
+#include "base/crypto/crypto.h"
+#include "base/text/json.h"
+#include "base/text/text.h"
 #include "metadata/topic_name.h"
 #include "tools/ui/files.h"
 

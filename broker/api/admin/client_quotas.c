@@ -1,6 +1,6 @@
 /* DescribeClientQuotas and AlterClientQuotas. Any broker describes quotas from its image; the controller changes them
  * (metadata/decide/quotas.c). */
-#include "base/ip.h"
+#include "base/text/ip.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"

@@ -6,7 +6,7 @@
  *
  * The response has the results in the order of the client's request. AlterConfigs replaces all settings of a
  * resource: the controller deletes those that the request doesn't name. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "base/trace.h"
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"

@@ -1,6 +1,6 @@
 /* DescribeProducers and DescribeLogDirs: the state of partitions, collected from the serving loops. */
 #include "base/call.h"
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
 #include "broker/data/replica/partitions.h"

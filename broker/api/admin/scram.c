@@ -1,5 +1,5 @@
 /* Users who log in by SCRAM: DescribeUserScramCredentials and AlterUserScramCredentials. */
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"

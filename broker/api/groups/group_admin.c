@@ -1,6 +1,6 @@
 /* The handlers that describe, list and delete groups: DescribeGroups, ConsumerGroupDescribe, ListGroups,
  * DeleteGroups. */
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "broker/api/cluster.h"
 #include "broker/api/groups/group_members.h"
 #include "broker/api/handlers.h"

@@ -13,7 +13,7 @@
  * UpdateRaftVoter only sends the leader a voter's new address. Addresses go to voters/raft_transport.h, because
  * the quorum doesn't know them. */
 #include "base/check.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"

@@ -14,7 +14,7 @@
  * Order:  the response has the partitions in the order of the session. Those that had data move to its end, so that
  *         none starves. */
 #pragma once
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "broker/api/records/fetch_set.h"
 
 enum { FETCH_SESSION_INITIAL = 0, FETCH_SESSION_FINAL = -1 };

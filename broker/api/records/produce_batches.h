@@ -1,5 +1,5 @@
 /* Checks the batches of a Produce request, and recompresses those whose topic has another codec. The request's loop does this if it is
- * little work (base/codec.h). Otherwise the unpacker does it. The connection isn't read meanwhile, so that its batches keep their order.
+ * little work (base/compression/codec.h). Otherwise the unpacker does it. The connection isn't read meanwhile, so that its batches keep their order.
  *
  * On the unpacker, a request has limits on bytes, time and memory. Once it exceeds one, its remaining batches get REQUEST_TIMED_OUT,
  * and the producer sends them again. The first batch is always checked, so each request makes progress.
@@ -11,7 +11,7 @@
  * Memory: from the request's arena. Recompressed batches are on the heap, and count as the unpacker's results until they are dropped.
  * Order:  `done` is called once: inside produce_batches_check(), or later. It doesn't end the request. */
 #pragma once
-#include "base/unpacker.h"
+#include "base/compression/unpacker.h"
 #include "broker/request/request.h"
 #include "metadata/image.h"
 #include "proto/batch.h"

@@ -4,7 +4,7 @@
  *
  * ListTransactions queries every partition of __transaction_state that this broker leads. */
 #include "broker/api/transactions/transactions.h"
-#include "base/regex.h"
+#include "base/text/regex.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"

@@ -1,6 +1,6 @@
 #include "broker/control/balancer/balancer.h"
 #include "base/check.h"
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "base/trace.h"
 #include "broker/control/balancer/round.h"
 #include "broker/peer/channel.h"

@@ -1,5 +1,5 @@
 #include "broker/control/balancer/round.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "cluster/findings.h"
 #include "cluster/image_view.h"
 #include "metadata/decide/change.h"

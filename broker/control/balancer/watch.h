@@ -7,7 +7,7 @@
  *         4. When a broker returns, the time for which it was down no longer counts against the others. So after a long outage of
  *            a zone, the first one back doesn't make the rest count as gone. */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "metadata/image.h"
 
 enum { ROUND_SOON_MS = 100, ROUND_POLL_MS = 2000 };

@@ -1,4 +1,4 @@
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "broker/control/controller/control_internal.h"
 #include "broker/request/net.h"
 #include "proto/field.h"

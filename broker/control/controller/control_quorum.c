@@ -1,5 +1,5 @@
 #include "base/call.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "broker/control/controller/control_internal.h"
 
 /* Connects the controller to the metadata log: submits its records, and replays what has committed. */

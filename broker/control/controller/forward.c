@@ -1,5 +1,5 @@
 #include "broker/control/controller/forward.h"
-#include "base/ip.h"
+#include "base/text/ip.h"
 #include "broker/peer/leader_apis.h"
 #include "broker/request/net.h"
 #include "proto/bigend.h"

@@ -1,6 +1,6 @@
 #include "broker/control/liveness/broker_liveness.h"
 #include "base/check.h"
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "metadata/program.h"
 #include "proto_gen.h"
 

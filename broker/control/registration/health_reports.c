@@ -1,7 +1,7 @@
 #include "broker/control/registration/health_reports.h"
 #include "base/call.h"
+#include "base/containers/vector.h"
 #include "base/trace.h"
-#include "base/vector.h"
 #include "metadata/broker_health.h"
 #include "proto_gen.h"
 

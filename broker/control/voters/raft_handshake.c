@@ -2,7 +2,7 @@
  * the address in the request. The response to ApiVersions shows whether the node there supports the quorum's
  * kraft.version. The response to RaftHello, sent with VoterId -1, gives its node id and directory id. */
 #include "base/call.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "broker/control/voters/raft_transport_internal.h"
 #include "metadata/features.h"
 #include <stdio.h>

@@ -27,8 +27,8 @@
  *         3. A response counts for a partition only if it has been in that stream since the request, and its log has the same end.
  *            A new leader epoch takes it out of its stream. */
 #pragma once
+#include "base/containers/list.h"
 #include "base/io.h"
-#include "base/list.h"
 #include <stdint.h>
 
 struct partition;

@@ -10,7 +10,7 @@
  *         2. with log.durable, high watermark <= what is on disk; if it was just set, consumers wait until that holds
  *         3. the high watermark of a partition never moves back while this process leads it */
 #pragma once
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "base/pool.h"
 #include "broker/data/replica/replication.h"
 #include "broker/node/partition_id.h"

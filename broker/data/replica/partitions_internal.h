@@ -3,8 +3,8 @@
 #pragma once
 #include "base/call.h"
 #include "base/check.h"
+#include "base/fairness/turns.h"
 #include "base/trace.h"
-#include "base/turns.h"
 #include "broker/data/replica/fetcher.h"
 #include "broker/data/replica/follower.h"
 #include "broker/data/replica/partitions.h"

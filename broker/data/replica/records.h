@@ -13,7 +13,7 @@
  * Always: 1. a reader does one thing at a time
  *         2. damage that a reader finds is noted for repair, unless the log may have been truncated since */
 #pragma once
-#include "base/unpacker.h"
+#include "base/compression/unpacker.h"
 #include "broker/data/replica/partitions.h"
 #include "broker/data/storage/jobs.h"
 #include "log/read.h"

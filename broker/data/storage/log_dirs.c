@@ -1,5 +1,5 @@
 #include "broker/data/storage/log_dirs.h"
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "broker/data/storage/store_internal.h"
 #include "broker/node/reports.h"
 #include "log/dir/old_format.h"

@@ -3,7 +3,7 @@
  *     take_step() ─┬─► a timer: for the pace, the throttle, or another task of the log
  *                  ├─► the load of the next partition
  *                  └─► a stretch ──► now and then, in a pass: saving the position */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "base/whole_file.h"
 #include "broker/data/storage/store_internal.h"
 #include "broker/data/storage/throttle.h"

@@ -1,5 +1,5 @@
 /* A check of one directory:  list_files() in the pool ─► choose_files() on the loop ─► remove_files() in the pool */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "broker/data/storage/store_internal.h"
 #include "broker/node/reports.h"
 #include "log/set_aside.h"

@@ -6,7 +6,7 @@
  * Loop:   the store's; the control loop while the broker starts.
  * Memory: the name of each such partition, until a checkpoint has replaced them all. */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "log/dir/checkpoint.h"
 
 struct store;

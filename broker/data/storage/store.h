@@ -8,7 +8,7 @@
  * Always: an open log stays open until store_close(), store_delete() or store_set_aside(). Its struct stays valid until its jobs have
  *         ended and its reservations are released. */
 #pragma once
-#include "base/histogram.h"
+#include "base/containers/histogram.h"
 #include "broker/data/storage/jobs.h"
 #include "broker/node/partition_id.h"
 #include "log/log.h"

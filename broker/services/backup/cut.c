@@ -1,5 +1,5 @@
 #include "broker/services/backup/cut.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "broker/data/replica/log_mark.h"
 #include "broker/data/replica/scatter.h"
 #include "broker/services/coordinator/coordinator.h"

@@ -1,5 +1,5 @@
 #include "broker/services/backup/draft.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "base/trace.h"
 #include "bucket/format/snapshot.h"
 #include "config/topic_config.h"

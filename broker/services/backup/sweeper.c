@@ -1,6 +1,6 @@
 /* A round has two steps, the survey and the conclusion. Each waits for a fresh image, and then runs in the pool. */
 #include "broker/services/backup/sweeper.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "broker/node/bucket_health.h"
 #include "broker/services/backup/fresh_image.h"
 #include "broker/services/backup/owner.h"

@@ -1,5 +1,5 @@
 #include "base/check.h"
-#include "base/growth.h"
+#include "base/fairness/growth.h"
 #include "broker/services/group/group_internal.h"
 
 /* The classic group type (see group_type.h), and DescribeGroups. The protocol itself is in classic.c. */

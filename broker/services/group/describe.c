@@ -1,6 +1,6 @@
 #include "base/check.h"
-#include "base/text.h"
-#include "base/utf8.h"
+#include "base/text/text.h"
+#include "base/text/utf8.h"
 #include "broker/services/group/group_internal.h"
 #include "broker/services/step/owned_items.h"
 

@@ -2,7 +2,7 @@
  * is driven. group/group_coordinator.c has its row in the table of coordinators; the functions in that row take their
  * struct groups as `void *core`.
  *
- * Memory: a request that would add to a group is refused with COORDINATOR_NOT_AVAILABLE unless base/growth.h allows it. The limit
+ * Memory: a request that would add to a group is refused with COORDINATOR_NOT_AVAILABLE unless base/fairness/growth.h allows it. The limit
  *         applies to the whole heap of groups_new(), which other partitions may share. Each group is charged to its owner (step/owner.h).
  * Always: 1. What is stored changes only by records: groups_appended() applies the records of a step, groups_replay() those
  *            of the log, and both by the same code.

@@ -1,7 +1,7 @@
 /* The group coordinator's entry in the table of coordinator kinds. It wraps the pure core in broker/services/group/: it gives the core its
  * settings and the metadata image, and resolves regular expressions, which may take too long for one step. */
 #include "base/call.h"
-#include "base/turns.h"
+#include "base/fairness/turns.h"
 #include "broker/request/net.h"
 #include "broker/services/coordinator/calls.h"
 #include "broker/services/coordinator/coordinator.h"

@@ -1,7 +1,7 @@
 /* Internal declarations of broker/services/group/. README.md lists the files. */
 #pragma once
-#include "base/deadlines.h"
-#include "base/map.h"
+#include "base/containers/deadlines.h"
+#include "base/containers/map.h"
 #include "broker/services/group/assignor.h"
 #include "broker/services/group/group.h"
 #include "broker/services/group/group_type.h"

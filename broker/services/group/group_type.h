@@ -4,7 +4,7 @@
  * A group begins as an empty classic group, like any group that only has offsets. group_clear() resets it to that. A type
  * takes over such a group by setting group.type and its own state. */
 #pragma once
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "broker/services/step/step.h"
 
 struct group;

@@ -1,5 +1,5 @@
 #include "base/check.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "broker/services/group/membership.h"
 #include "broker/services/group/share_hooks.h"
 #include "proto/bigend.h"

@@ -1,8 +1,8 @@
-#include "base/growth.h"
+#include "base/fairness/growth.h"
 #include "broker/services/group/membership.h"
 #include "proto/bigend.h"
 
-/* Refuses requests for which there is no memory (base/growth.h). The groups' heaps measure the memory in use. Only the growth by
+/* Refuses requests for which there is no memory (base/fairness/growth.h). The groups' heaps measure the memory in use. Only the growth by
  * one request is estimated, so errors of the estimates don't accumulate. */
 
 enum { RECORDS_PER_MEMBER = 3 };

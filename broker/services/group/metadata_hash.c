@@ -8,7 +8,7 @@
  *
  * That takes time for each partition, and groups compare their hash after each change of the metadata. So a group computes it again only
  * when the topics' fingerprint has changed, which covers all that the assignors use: the ids, and the numbers of partitions. */
-#include "base/codec.h"
+#include "base/compression/codec.h"
 #include "broker/services/group/membership.h"
 #include "broker/services/step/java_hash.h"
 #include "proto/bigend.h"

@@ -1,4 +1,4 @@
-#include "base/growth.h"
+#include "base/fairness/growth.h"
 #include "broker/services/group/group_internal.h"
 #include "proto/bigend.h"
 #include "proto/order.h"

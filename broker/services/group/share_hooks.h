@@ -1,6 +1,6 @@
 /* What the group coordinator calls for share groups, besides their row in group_type.h. services/share/group implements it. */
 #pragma once
-#include "base/list.h"
+#include "base/containers/list.h"
 #include <stdint.h>
 
 struct coordinator;

@@ -1,7 +1,7 @@
 /* Finds the topics for a subscription by regular expression, in steps of a few milliseconds. The language is RE2's, as in Kafka.
  * Loop: any. */
 #pragma once
-#include "base/regex.h"
+#include "base/text/regex.h"
 #include "metadata/image.h"
 
 struct topic_search {

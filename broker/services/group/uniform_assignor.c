@@ -1,5 +1,5 @@
 #include "base/check.h"
-#include "base/deadlines.h"
+#include "base/containers/deadlines.h"
 #include "broker/services/group/assignor.h"
 
 /* Balances a group and moves few partitions:

@@ -1,6 +1,6 @@
 #include "broker/services/registry/registry_port.h"
-#include "base/account.h"
-#include "base/text.h"
+#include "base/fairness/account.h"
+#include "base/text/text.h"
 #include "broker/request/request.h"
 #include "broker/services/registry/rest/rest.h"
 #include "net/own_address.h"

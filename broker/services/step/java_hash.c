@@ -1,5 +1,5 @@
 #include "broker/services/step/java_hash.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 static inline uint32_t next_code_point(struct slice *rest)
 {

@@ -1,4 +1,4 @@
-/* Who pays for a group, a transactional id or the state of a share partition (base/account.h).
+/* Who pays for a group, a transactional id or the state of a share partition (base/fairness/account.h).
  *
  * Format: a record names the owner in a header with the key "user", whose value is the user's name. Another format would get another key.
  *         Kafka and weir 0.1.0 ignore headers, and compaction keeps them. Every record that can outlive the others of its item has the
@@ -7,7 +7,7 @@
  *         2. a user who writes to an item takes it over. So nobody grows at another's cost, and items without an owner get one
  *         3. but a super user takes nothing from another user: an admin's repair doesn't relieve the owner */
 #pragma once
-#include "base/account.h"
+#include "base/fairness/account.h"
 #include "broker/services/step/step.h"
 
 /* The owner of an item after a write of `user`. owner == NULL: the item is new. user == NULL: the coordinator itself writes. */

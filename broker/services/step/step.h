@@ -13,10 +13,10 @@
  *         later, in the step of another request. Records and tasks last until step_effects_reset().
  * Always: every request gets one response: its wait ends by an event, by a deadline, or when the core is closed. */
 #pragma once
+#include "base/containers/list.h"
+#include "base/containers/map.h"
+#include "base/containers/vector.h"
 #include "base/err.h"
-#include "base/list.h"
-#include "base/map.h"
-#include "base/vector.h"
 #include "proto/batch.h"
 #include "proto/uuid.h"
 

@@ -1,6 +1,6 @@
 #include "broker/services/telemetry/payload.h"
-#include "base/prometheus.h"
-#include "base/text.h"
+#include "base/text/prometheus.h"
+#include "base/text/text.h"
 #include "otlp.pb-c.h"
 #include "proto/protobuf.h"
 #include <inttypes.h>

@@ -11,8 +11,8 @@
  *  4. No label has a name that identifies a client (telemetry.h), or that has a meaning for Prometheus.
  *  5. Its value is finite, and a counter's isn't negative. */
 #pragma once
-#include "base/codec.h"
-#include "base/vector.h"
+#include "base/compression/codec.h"
+#include "base/containers/vector.h"
 
 enum {
     POINTS_MAX = 10000, /* in one payload */

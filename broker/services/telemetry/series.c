@@ -1,6 +1,6 @@
 #include "broker/services/telemetry/series.h"
 #include "base/check.h"
-#include "base/prometheus.h"
+#include "base/text/prometheus.h"
 
 enum { ENTRY_OVERHEAD = 80 }; /* of a map's row and of the allocator */
 

@@ -3,8 +3,8 @@
  * Order:  a scrape is written piece by piece, and the table may change between the pieces.
  * Always: a scrape has each metric in one block, and no series twice. It has every series that exists from its beginning to its end. */
 #pragma once
-#include "base/list.h"
-#include "base/map.h"
+#include "base/containers/list.h"
+#include "base/containers/map.h"
 #include "broker/services/telemetry/payload.h"
 
 struct series_table {

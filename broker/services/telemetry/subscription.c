@@ -1,7 +1,7 @@
 #include "broker/services/telemetry/subscription.h"
-#include "base/ip.h"
-#include "base/regex.h"
-#include "base/text.h"
+#include "base/text/ip.h"
+#include "base/text/regex.h"
+#include "base/text/text.h"
 #include <stdio.h>
 
 enum { INTERVAL_MS_MAX = 300000 }; /* as in Kafka, a subscription can only shorten it */

@@ -1,8 +1,8 @@
 #include "broker/services/telemetry/telemetry.h"
-#include "base/account.h"
-#include "base/deadlines.h"
-#include "base/prometheus.h"
-#include "base/text.h"
+#include "base/containers/deadlines.h"
+#include "base/fairness/account.h"
+#include "base/text/prometheus.h"
+#include "base/text/text.h"
 #include <inttypes.h>
 #include <stdlib.h>
 

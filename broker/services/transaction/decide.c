@@ -1,5 +1,5 @@
 #include "base/check.h"
-#include "base/growth.h"
+#include "base/fairness/growth.h"
 #include "broker/services/transaction/transaction_internal.h"
 
 /* Decides the next state of a transaction: after a request, after a timeout, and when its markers are written.

@@ -5,8 +5,8 @@
  *   owned.c         ListOwned and RemoveOwned
  *   describe.c      ListTransactions, DescribeTransactions, and the place of an error in each API's response */
 #pragma once
-#include "base/deadlines.h"
-#include "base/map.h"
+#include "base/containers/deadlines.h"
+#include "base/containers/map.h"
 #include "broker/services/step/owner.h"
 #include "broker/services/transaction/transaction.h"
 #include "proto/transaction_status.h"

@@ -1,6 +1,6 @@
 /* The layouts are at the top of the files in bucket/format. */
 #include "objects.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "proto/bigend.h"
 
 enum { ID_BYTES = 37, NAME_DIGITS = 2 * (ID_BYTES + 4), HEADER_BYTES = 8, SEAL_BYTES = 8 };

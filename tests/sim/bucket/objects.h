@@ -3,7 +3,7 @@
  *
  * Memory: the history's arena. */
 #pragma once
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "history.h"
 
 enum { STORED_POINT = 5, STORED_DRAFT, STORED_RECEIPT }; /* kinds */

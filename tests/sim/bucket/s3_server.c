@@ -1,9 +1,9 @@
 /* The simulated S3 server. It runs on the fiber of the calling loop, and keeps no pointer to an object while that sleeps.
  * It checks no signature; the tests with MinIO do that. */
 #include "tests/sim/bucket/s3_server.h"
+#include "base/containers/vector.h"
 #include "base/http_client.h"
-#include "base/text.h"
-#include "base/vector.h"
+#include "base/text/text.h"
 #include "tests/sim/io/sim_impl.h"
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 #include "tests/sim/clients/http_echo.h"
 #include "base/check.h"
-#include "base/text.h"
+#include "base/text/text.h"
 
 static void serve_echo(struct http_request *r)
 {

@@ -11,7 +11,7 @@
  *         no topic name is used twice (see create_pending in admin_client_internal.h), unless reuses_names is set.
  * A violation fails a SIM_CHECK(). */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "metadata/batches.h"
 #include "tests/sim/sim.h"
 

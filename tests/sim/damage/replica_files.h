@@ -1,7 +1,7 @@
 /* Reads one replica from a node's simulated disk, without any code of the log engine, and says what is wrong with it.
  * It may be called anywhere and takes no virtual time. Memory: everything is in the caller's arena. */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "proto/batch.h"
 #include "tests/sim/sim.h"
 

@@ -1,6 +1,6 @@
 /* Lists and reads the files on a node's disk. It may be called anywhere and takes no virtual time. Memory: the caller's arena. */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "proto/batch.h"
 #include "tests/sim/sim.h"
 

@@ -7,7 +7,7 @@
  *
  * Memory: the struct and its settings survive restarts; everything else is on the node's heap. */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "broker/server/server.h"
 #include "tests/sim/sim.h"
 

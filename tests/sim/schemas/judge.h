@@ -10,7 +10,7 @@
  * A request without a definite response may take effect at any later time. A deposed leader may show an old state, so a listing has to
  * have only what was acknowledged before the last write on its connection. */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "tests/sim/node/three_nodes.h"
 
 enum { FIELDS = 3, LEVELS = 7, ALL_VERSIONS = 0, JUDGED_MAX = 20000 };

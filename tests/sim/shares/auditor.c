@@ -1,5 +1,5 @@
 /* While the clients drain, the auditor repeats its audit until the group owes no record anything. An error only ends one audit. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "clients.h"
 #include "tests/sim/scenario.h"
 

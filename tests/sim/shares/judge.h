@@ -16,7 +16,7 @@
  * 4. With read_committed, no record of an aborted transaction is delivered.
  * 5. An offset always has the same record. */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "proto/batch.h"
 #include "tests/sim/damage/replica_files.h"
 #include "tests/sim/sim.h"

@@ -8,7 +8,7 @@
  *         a snapshot holds exactly the markers and the voters of the committed path up to its offset.
  * Memory: everything lives until log_tree_drop(). */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "metadata/batches.h"
 #include "proto/batch.h"
 #include "tests/sim/scenario.h"

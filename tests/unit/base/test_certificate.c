@@ -1,5 +1,5 @@
 /* Tests the built-in certificate authority, which secures a node with one flag. */
-#include "base/crypto.h"
+#include "base/crypto/crypto.h"
 #include "tests/check.h"
 
 enum { NOW_S = 1767225600 };

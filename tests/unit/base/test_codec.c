@@ -1,4 +1,4 @@
-#include "base/codec.h"
+#include "base/compression/codec.h"
 #include "base/err.h"
 #include "tests/check.h"
 #include <limits.h>

@@ -1,4 +1,4 @@
-#include "base/deadlines.h"
+#include "base/containers/deadlines.h"
 #include "tests/check.h"
 
 enum { THINGS = 200, CHANGES = 20000 };

@@ -1,4 +1,4 @@
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "tests/check.h"
 #include <stdio.h>
 

@@ -1,5 +1,5 @@
 #include "base/asan.h"
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "base/mem.h"
 #include "tests/check.h"
 

@@ -1,5 +1,5 @@
-/* Regular expressions (base/regex.h). */
-#include "base/regex.h"
+/* Regular expressions (base/text/regex.h). */
+#include "base/text/regex.h"
 #include "tests/check.h"
 
 static bool matches_in(enum regex_syntax syntax, const char *text, const char *name)

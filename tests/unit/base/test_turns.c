@@ -1,5 +1,5 @@
 /* The queue in which users take turns. */
-#include "base/turns.h"
+#include "base/fairness/turns.h"
 #include "tests/check.h"
 
 /* Users alternate, each keeps its order, and a removed item takes no turn. */

@@ -1,4 +1,4 @@
-#include "base/unpacker.h"
+#include "base/compression/unpacker.h"
 #include "tests/check.h"
 #include "tests/sim/sim.h"
 

@@ -1,5 +1,5 @@
-#include "base/crypto.h"
-#include "base/utf8.h"
+#include "base/crypto/crypto.h"
+#include "base/text/utf8.h"
 #include "tests/check.h"
 #include "tools/cli/table.h"
 

@@ -1,4 +1,4 @@
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "tests/check.h"
 
 /* Elements keep their order while others are added, inserted and removed, and a new element is zeroed. */

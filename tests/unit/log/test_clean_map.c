@@ -1,4 +1,4 @@
-#include "base/siphash.h"
+#include "base/crypto/siphash.h"
 #include "log/clean/map.h"
 #include "tests/check.h"
 

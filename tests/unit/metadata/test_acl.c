@@ -1,5 +1,5 @@
 /* Compares the authorizer's decisions with a table of Kafka's rules, and with a simple search through all ACLs. */
-#include "base/ip.h"
+#include "base/text/ip.h"
 #include "cluster_world.h"
 #include "metadata/image.h"
 #include <time.h>

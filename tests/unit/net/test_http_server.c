@@ -1,5 +1,5 @@
 /* The HTTP server by itself. test_monitor.c has the tests of too many connections. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "tests/check.h"
 #include "tests/sim/clients/http_echo.h"
 

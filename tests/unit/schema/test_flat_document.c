@@ -1,4 +1,4 @@
-#include "base/text.h"
+#include "base/text/text.h"
 #include "schema/document.h"
 #include "tests/check.h"
 

@@ -2,7 +2,7 @@
  * Most values are those of a small healthy cluster, so that a client gets far: nodes and partitions count from 0, and every
  * topic, group and user is called "t". The others are extreme, missing or repeated. */
 #pragma once
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "proto/wire.h"
 #include "tests/check.h"
 #include "tests/sim/sim.h"

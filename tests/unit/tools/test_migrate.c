@@ -1,5 +1,5 @@
 /* The decisions of `weir migrate`: the phase and its advice, the brokers to replace, and the obstacles. */
-#include "base/properties.h"
+#include "base/text/properties.h"
 #include "tests/check.h"
 #include "tools/metadata/words.h"
 #include "tools/migrate/obstacles.h"

@@ -1,5 +1,5 @@
 /* Translates Kafka's client settings into those of librdkafka. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "config/providers.h"
 #include "tools/console/program/console.h"
 #include <stdlib.h>

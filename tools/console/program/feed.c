@@ -1,6 +1,6 @@
 /* Reads records of one or more topics into one queue. With a group, the group assigns the partitions. Without
  * one, or if a partition was named, the selected partitions are read directly. */
-#include "base/regex.h"
+#include "base/text/regex.h"
 #include "metadata/topic_name.h"
 #include "tools/console/program/console.h"
 #include <stdlib.h>

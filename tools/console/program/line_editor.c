@@ -1,6 +1,6 @@
 #include "tools/console/program/line_editor.h"
-#include "base/text.h"
-#include "base/utf8.h"
+#include "base/text/text.h"
+#include "base/text/utf8.h"
 #include "tools/console/program/console.h"
 #include "tools/console/sql_table.h"
 #include <fcntl.h>

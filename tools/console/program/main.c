@@ -1,8 +1,8 @@
 /* main() of weir-console, which has the commands that need librdkafka, and the prompt of
  * `weir metadata shell`. `weir` starts it, with the command's name as the first argument. */
 #include "base/check.h"
+#include "base/text/utf8.h"
 #include "base/time.h"
-#include "base/utf8.h"
 #include "tools/cli/short_form.h"
 #include "tools/console/program/console.h"
 #include "tools/console/program/shell.h"

@@ -1,6 +1,6 @@
 /* Translates Kafka's settings of TLS and SASL into those of librdkafka, which knows neither trust stores nor login
  * modules. librdkafka gets certificates and keys as PEM text, whatever the format of the store. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "net/sasl/sasl.h"
 #include "net/tls.h"
 #include "tools/console/program/console.h"

@@ -1,5 +1,5 @@
 #include "tools/console/program/sql_events.h"
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "tools/console/sql_table.h"
 #include <inttypes.h>
 

@@ -1,6 +1,6 @@
 /* The prompt of `weir sql`. */
-#include "base/list.h"
-#include "base/text.h"
+#include "base/containers/list.h"
+#include "base/text/text.h"
 #include "tools/console/program/line_editor.h"
 #include "tools/console/program/sql_shell.h"
 #include "tools/sql/syntax/complete.h"

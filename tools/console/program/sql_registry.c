@@ -3,7 +3,7 @@
  *
  * Memory: a cache is emptied when it has grown beyond 32 MiB.
  * Always: after a failure, requests for schemas by their ids take at most half of a handle's time. */
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "tools/console/program/sql_cluster.h"
 #include "tools/schemas/versions.h"
 #include "tools/sql/common/registry.h"

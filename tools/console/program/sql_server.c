@@ -1,7 +1,7 @@
 /* `weir sql server`, and the connection of `weir sql --server` to one. */
 #include "tools/console/program/sql_server.h"
-#include "base/ip.h"
-#include "base/text.h"
+#include "base/text/ip.h"
+#include "base/text/text.h"
 #include "net/client/client_security.h"
 #include "tools/console/program/sql_cluster.h"
 #include "tools/console/program/tool.h"

@@ -1,5 +1,5 @@
 #include "tools/console/program/sql_shell.h"
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "tools/console/program/sql_events.h"
 #include <errno.h>
 #include <inttypes.h>

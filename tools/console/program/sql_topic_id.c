@@ -1,7 +1,7 @@
 /* Looks up topic ids for SQL. librdkafka has no topic ids before 2.3, so weir's own client sends these Metadata requests.
  * All threads share one client, and each waits only for its own request. */
 #include "base/check.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "base/time.h"
 #include "bucket/restore/restore.h"
 #include "tools/client/session.h"

@@ -14,8 +14,8 @@
  * 5. A query is loaded only if its state's topic is _weir-sql-<service id>-<query id>-<8 hex digits>. Servers write to that topic, and
  *    TERMINATE deletes it, so a copied or forged record must not name one of another service id. */
 #include "tools/sql/catalog/catalog.h"
-#include "base/map.h"
-#include "base/text.h"
+#include "base/containers/map.h"
+#include "base/text/text.h"
 #include "metadata/topic_name.h"
 #include "tools/sql/common/report.h"
 #include "tools/sql/syntax/parse.h"

@@ -4,8 +4,8 @@
  * Loop:   one thread for each handle. A call with a `struct sql_error` may block, but fails soon after the user interrupts it.
  * Always: readers see committed records only. No call creates a topic, except sql_cluster_create_topic(). */
 #pragma once
-#include "base/properties.h"
-#include "base/vector.h"
+#include "base/containers/vector.h"
+#include "base/text/properties.h"
 #include "proto/uuid.h"
 #include "tools/sql/common/error.h"
 

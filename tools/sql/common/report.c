@@ -3,7 +3,7 @@
  *   {"version":1, "id":…, "server":…, "headless":…, "state":…, "time":…, "lag":…, "read":…, "written":…, "skipped":…, "failed":…, "late":…,
  *    "error":…, "errorTime":…, "inputs":[{"topic":…, "position":…}]} */
 #include "tools/sql/common/report.h"
-#include "base/json.h"
+#include "base/text/json.h"
 #include <jansson.h>
 
 enum { VERSION = 1, BYTES_MAX = 16 * 1024, QUERIES_MAX = 10000 };

@@ -1,8 +1,8 @@
 /* What the process that runs a persistent query tells all others about it, in the compacted topic _weir-sql-<service id>-status.
  * `weir status` reads it too, so this module needs no cluster.h. A join waits by the reports of its feeders (service/feeders.h). */
 #pragma once
-#include "base/map.h"
-#include "base/vector.h"
+#include "base/containers/map.h"
+#include "base/containers/vector.h"
 
 #define SQL_INTERNAL_PREFIX "_weir-sql-"
 #define SQL_STATUS_SUFFIX   "-status"

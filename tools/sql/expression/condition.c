@@ -1,6 +1,6 @@
 /* Comparisons, IN, logic and CASE.
  * As in ksqlDB, a comparison with NULL or NaN is false, so its NOT is true. NOT, AND and OR take a NULL as unknown. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "tools/sql/expression/compiled.h"
 #include "tools/sql/types/calendar.h"
 #include <math.h>

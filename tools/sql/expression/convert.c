@@ -1,5 +1,5 @@
 /* Literals, CAST, and the conversions that need no CAST. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "tools/sql/expression/compiled.h"
 #include "tools/sql/types/calendar.h"
 #include "tools/sql/types/decimal.h"

@@ -2,7 +2,7 @@
  *   a column     its own. In a join it gets its source as a prefix, if it comes from a star or another source has that name too
  *   x->field     the first free one of FIELD, FIELD_1, FIELD_2…
  *   all else     the first free one of KSQL_COL_0, KSQL_COL_1… */
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "tools/sql/expression/compiled.h"
 #include <ctype.h>
 #include <strings.h>

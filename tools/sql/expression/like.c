@@ -1,5 +1,5 @@
 /* LIKE. After a mismatch only the last % takes one more character, so the time is at most the product of the two lengths. */
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "tools/sql/expression/compiled.h"
 
 enum { ANY_TEXT = -1, ANY_CHARACTER = -2, END = -3, UNFINISHED = -4, NO_ESCAPE = -5 };

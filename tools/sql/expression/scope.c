@@ -1,5 +1,5 @@
 /* Finds the columns and fields that names mean. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "tools/sql/expression/compiled.h"
 #include "tools/sql/syntax/parse.h"
 #include <ctype.h>

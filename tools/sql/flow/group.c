@@ -2,7 +2,7 @@
  *
  * A stored group has a byte that says whether the result has its row, its newest timestamp, and for each aggregate the length of its state
  * and that state. */
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "tools/sql/flow/operators.h"
 #include <sys/param.h>
 

@@ -1,5 +1,5 @@
 /* Plans SELECT and HAVING: collects their aggregates and table functions, and finds the columns that are the result's key. */
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "tools/sql/flow/planner.h"
 #include "tools/sql/types/result_size.h"
 

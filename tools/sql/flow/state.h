@@ -5,7 +5,7 @@
  * Memory: an entry is valid until the next call that takes a key.
  * Errors: the first one stays. After it nothing is written and scans are empty, so callers needn't check each call. */
 #pragma once
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "tools/sql/functions/function.h"
 #include <endian.h>
 #include <sqlite3.h>

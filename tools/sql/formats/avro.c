@@ -2,7 +2,7 @@
  *   - a union of null and one type is that type; any other is a STRUCT with a field for each branch
  *   - a MAP is written as an array of entries, because its keys may be NULL */
 #include "schema/avro/avro.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "tools/sql/formats/format.h"
 #include "tools/sql/types/decimal.h"
 #include <math.h>

@@ -2,7 +2,7 @@
  *
  * As in Kafka Streams, a key with a window is followed by the window's start in 8 bytes. A session has its end before that. */
 #include "tools/sql/formats/codec.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "tools/sql/formats/format.h"
 #include "tools/sql/formats/json.h"
 #include "tools/sql/functions/time_pattern.h"

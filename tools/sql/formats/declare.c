@@ -1,5 +1,5 @@
 /* Makes a source from a CREATE statement and the properties of its WITH. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "tools/sql/formats/format.h"
 #include "tools/sql/syntax/parse.h"
 #include <ctype.h>

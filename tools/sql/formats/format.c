@@ -1,8 +1,8 @@
 /* The table of formats, and the rules that they share: how names match, and what fits a type. */
 #include "tools/sql/formats/format.h"
-#include "base/crypto.h"
-#include "base/text.h"
-#include "base/utf8.h"
+#include "base/crypto/crypto.h"
+#include "base/text/text.h"
+#include "base/text/utf8.h"
 #include "tools/sql/types/calendar.h"
 #include "tools/sql/types/decimal.h"
 #include <ctype.h>

@@ -1,7 +1,7 @@
 /* The format JSON. Reading is the inner loop of most queries: it makes one pass, and only checks the syntax of what no column needs. */
 #include "tools/sql/formats/json.h"
-#include "base/text.h"
-#include "base/utf8.h"
+#include "base/text/text.h"
+#include "base/text/utf8.h"
 #include "tools/sql/formats/format.h"
 #include "tools/sql/types/decimal.h"
 #include "tools/sql/types/json_tokens.h"

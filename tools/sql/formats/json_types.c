@@ -1,7 +1,7 @@
 /* Finds a type for examples of JSON. Each record has one vote at each place, and the most common fields get the room first. So a single
  * record can't change a type, crowd out a field or take over its name. Only in a small sample it can widen a number. */
-#include "base/map.h"
-#include "base/utf8.h"
+#include "base/containers/map.h"
+#include "base/text/utf8.h"
 #include "tools/sql/formats/format.h"
 #include "tools/sql/formats/json.h"
 #include "tools/sql/types/calendar.h"

@@ -1,7 +1,7 @@
 /* Finds the formats and columns of a topic without a declaration, from its oldest and newest records and their schemas.
  *
  * A key's format is chosen so that writing the key gives the same bytes again. */
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "tools/sql/formats/format.h"
 #include "tools/sql/formats/json.h"
 #include <stdlib.h>

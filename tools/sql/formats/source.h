@@ -2,7 +2,7 @@
  *
  * Memory: a source lies in an arena, with all that it points to. It never changes once it is complete. */
 #pragma once
-#include "base/json.h"
+#include "base/text/json.h"
 #include "tools/sql/common/cluster.h"
 #include "tools/sql/expression/expression.h"
 #include <jansson.h>

@@ -3,8 +3,8 @@
  * Always: a function's arguments have the types of its signature, and are NULL only where that has a question mark.
  *         Once a computation has failed, its result doesn't count, so a function may go on without checking. */
 #pragma once
-#include "base/map.h"
-#include "base/text.h"
+#include "base/containers/map.h"
+#include "base/text/text.h"
 #include "tools/sql/functions/function.h"
 #include "tools/sql/functions/time_pattern.h"
 #include "tools/sql/types/decimal.h"

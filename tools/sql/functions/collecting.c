@@ -6,8 +6,8 @@
  *     entry:  a tag (8 bytes), the length of the value (4 bytes), the value as sql_value_pack() gives it
  *
  * Each section below says what its tags mean. */
-#include "base/siphash.h"
-#include "base/text.h"
+#include "base/crypto/siphash.h"
+#include "base/text/text.h"
 #include "tools/sql/functions/builtin.h"
 #include <endian.h>
 

@@ -1,7 +1,7 @@
 /* Builds the result of a function within the limits on size, or its error. */
-#include "base/siphash.h"
-#include "base/text.h"
-#include "base/utf8.h"
+#include "base/crypto/siphash.h"
+#include "base/text/text.h"
+#include "base/text/utf8.h"
 #include "tools/sql/functions/builtin.h"
 #include <stdarg.h>
 #include <stdio.h>

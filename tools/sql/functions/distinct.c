@@ -5,7 +5,7 @@
  *     3:  a HyperLogLog sketch. The first 14 bits of a hash choose a byte, which has the latest place at which such a hash had its next 1
  *
  * A one-time query keeps the values themselves, as COLLECT_SET does. */
-#include "base/siphash.h"
+#include "base/crypto/siphash.h"
 #include "tools/sql/functions/builtin.h"
 #include <endian.h>
 #include <math.h>

@@ -1,7 +1,7 @@
 /* The functions that turn bytes into text or numbers, and back. */
-#include "base/crypto.h"
-#include "base/crypto_md5.h"
-#include "base/utf8.h"
+#include "base/crypto/crypto.h"
+#include "base/crypto/crypto_md5.h"
+#include "base/text/utf8.h"
 #include "tools/sql/functions/builtin.h"
 
 enum encoding { UTF8, ASCII, BASE64, HEX, UPPER_HEX };

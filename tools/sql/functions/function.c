@@ -1,6 +1,6 @@
 /* Finds the functions of functions.def, binds their calls, and passes each row to their code. */
-#include "base/regex.h"
-#include "base/text.h"
+#include "base/text/regex.h"
+#include "base/text/text.h"
 #include "tools/sql/functions/builtin.h"
 #include <math.h>
 

@@ -1,6 +1,6 @@
-/* The functions with regular expressions. base/regex.h limits their work. */
-#include "base/regex.h"
-#include "base/utf8.h"
+/* The functions with regular expressions. base/text/regex.h limits their work. */
+#include "base/text/regex.h"
+#include "base/text/utf8.h"
 #include "tools/sql/functions/builtin.h"
 #include <ctype.h>
 

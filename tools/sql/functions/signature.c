@@ -4,7 +4,7 @@
  *
  * The first form that fits counts. [x] may be left out, x... may be repeated, and x? may be NULL; any other NULL gives NULL without a call,
  * or makes an aggregate skip the row. A type is a kind, one of the variables below, or ANY, MOMENT or UNIT. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "tools/sql/functions/builtin.h"
 
 #define KIND(name) (1u << SQL_##name)

@@ -1,5 +1,5 @@
 /* The functions on strings, many of which also take BYTES. Positions count characters in a STRING, and bytes in BYTES. */
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "tools/sql/functions/builtin.h"
 #include "tools/sql/types/json_text.h"
 #include <ctype.h>

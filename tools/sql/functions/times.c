@@ -1,5 +1,5 @@
 /* The functions on dates and times. They compute in milliseconds; a DATE or an INTEGER stands for days. */
-#include "base/duration.h"
+#include "base/text/duration.h"
 #include "tools/sql/functions/builtin.h"
 #include "tools/sql/types/calendar.h"
 

@@ -1,5 +1,5 @@
 /* The functions on URLs. They split them by RFC 2396, as Java does: scheme://user@host:port/path?query#fragment. */
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "tools/sql/functions/builtin.h"
 #include <ctype.h>
 

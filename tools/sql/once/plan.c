@@ -1,7 +1,7 @@
 /* The steps of a SELECT come in this order: FROM and WHERE, WINDOW, GROUP BY, HAVING, OVER, table functions, the items, DISTINCT,
  * ORDER BY, LIMIT. */
 #include "tools/sql/once/plan.h"
-#include "base/text.h"
+#include "base/text/text.h"
 
 enum {
     STEPS_MAX = 1000,

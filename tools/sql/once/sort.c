@@ -1,5 +1,5 @@
 /* ORDER BY, DISTINCT, UNION and its kin. Each is one statement on the virtual table input(), which has the rows of an earlier step. */
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "tools/sql/once/scan.h"
 
 enum { BUNDLES_BYTES_MAX = 4 << 20, BUNDLE_BYTES_MAX = 64 << 10, BUNDLE_OVERHEAD_BYTES = 128 };

@@ -3,7 +3,7 @@
  *   {"version":1, "id":…, "stateTopic":…, "text":…, "creator":…, "creatorHost":…, "types":{name:type}, "inputs":[source], "sink":source,
  *    "settings":{name:value}, "starts":[[input, partition, offset]]} */
 #include "tools/sql/running/definition.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "metadata/topic_name.h"
 #include "tools/sql/common/report.h"
 #include "tools/sql/syntax/parse.h"

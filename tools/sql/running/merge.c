@@ -1,6 +1,6 @@
 /* Each input has one reader, whose records wait in a queue for each partition. Only the first of a queue is decoded. */
 #include "tools/sql/running/merge.h"
-#include "base/codec.h"
+#include "base/compression/codec.h"
 
 /* A pause discards what was fetched ahead, so a queue should hold a producer's largest batch. */
 enum { INPUT_BYTES = 64 << 20, QUEUE_BYTES = 2 << 20 };

@@ -1,6 +1,6 @@
 /* A line is JSON. Its members `logger`, `level`, `time` and `message` are as in ksqlDB, and the others say where the record is. */
 #include "tools/sql/running/processing_log.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include <inttypes.h>
 #include <stdio.h>
 

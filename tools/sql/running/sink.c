@@ -1,6 +1,6 @@
 /* Turns changes into records that their topic accepts. */
 #include "tools/sql/running/sink.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include <sys/param.h>
 
 enum {

@@ -7,8 +7,8 @@
  *
  * The file has the table `state`, and the table `checkpoint` with the offset of the last checkpoint that it contains. */
 #include "tools/sql/running/store.h"
-#include "base/codec.h"
-#include "base/text.h"
+#include "base/compression/codec.h"
+#include "base/text/text.h"
 #include "tools/sql/common/state_dir.h"
 #include "tools/sql/flow/flow.h"
 #include <errno.h>

@@ -6,7 +6,7 @@
  *   #partitions   how many the topic of the results had at first. A table keeps to these, so that no key moves
  *   #counts       struct sql_counts, in decimal, with blanks between the numbers */
 #include "tools/sql/running/task.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "tools/sql/running/positions.h"
 #include "tools/sql/running/processing_log.h"
 #include "tools/sql/running/sink.h"

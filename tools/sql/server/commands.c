@@ -1,6 +1,6 @@
 /* The latest changes, the oldest first. */
 #include "tools/sql/server/commands.h"
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include <pthread.h>
 
 enum { COMMANDS_MAX = 1000, ENTRY_BYTES_MAX = 4096 };

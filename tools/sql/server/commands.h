@@ -1,7 +1,7 @@
 /* Remembers the latest changes that this server has made, for /status. A change is complete before its response, so all of them have
  * succeeded. Each user sees only its own. Any thread may use it. */
 #pragma once
-#include "base/json.h"
+#include "base/text/json.h"
 
 struct sql_command {
     const char *principal, *id, *message;

@@ -1,9 +1,9 @@
 /* A cluster may know one user by SCRAM and another by PLAIN, so a login tries one mechanism after the other. */
 #include "tools/sql/server/logins.h"
 #include "base/check.h"
-#include "base/crypto.h"
-#include "base/text.h"
-#include "base/utf8.h"
+#include "base/crypto/crypto.h"
+#include "base/text/text.h"
+#include "base/text/utf8.h"
 #include "net/client/client_security.h"
 #include "net/http/queue.h"
 #include "proto_gen.h"

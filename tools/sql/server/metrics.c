@@ -1,6 +1,6 @@
 /* GET /metrics: the persistent queries of the whole service, for Prometheus. Every server shows all of them, so that a query which nobody
  * runs shows too. */
-#include "base/prometheus.h"
+#include "base/text/prometheus.h"
 #include "tools/sql/server/rest.h"
 #include "tools/sql/service/status.h"
 

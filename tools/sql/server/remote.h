@@ -12,7 +12,7 @@
  * A client ignores other lines and members. A change that it couldn't ignore needs a new path. */
 #pragma once
 #include "base/http_client.h"
-#include "base/properties.h"
+#include "base/text/properties.h"
 #include "tools/sql/types/output.h"
 
 #define SQL_REMOTE_PATH "/weir/v1/run"

@@ -1,6 +1,6 @@
 /* The client's end of remote.h. It checks each line, so that no server can break the order or the types that an output relies on. */
-#include "base/crypto.h"
-#include "base/utf8.h"
+#include "base/crypto/crypto.h"
+#include "base/text/utf8.h"
 #include "tools/sql/server/remote.h"
 #include "tools/sql/syntax/parse.h"
 #include <jansson.h>

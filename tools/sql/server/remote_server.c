@@ -1,5 +1,5 @@
 /* The server's end of remote.h. */
-#include "base/crypto.h"
+#include "base/crypto/crypto.h"
 #include "tools/sql/server/remote.h"
 #include "tools/sql/server/rest.h"
 #include "tools/sql/syntax/parse.h"

@@ -1,6 +1,6 @@
 /* The arguments and errors of the REST API. */
 #include "tools/sql/server/rest.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include <inttypes.h>
 
 /* ---- errors ---- */

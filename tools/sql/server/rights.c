@@ -1,6 +1,6 @@
 /* The copy of the ACLs is an image of the metadata that has nothing else, so that the brokers' own code searches it. */
 #include "tools/sql/server/rights.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "metadata/acl_settings.h"
 #include "metadata/image.h"
 #include "metadata/image_check.h"

@@ -1,7 +1,7 @@
 /* The table of routes, the rules of access, and the routes that need no worker. */
 #include "tools/sql/server/routes.h"
-#include "base/ip.h"
-#include "base/text.h"
+#include "base/text/ip.h"
+#include "base/text/text.h"
 #include "base/version.h"
 #include "tools/sql/server/commands.h"
 #include "tools/sql/server/remote.h"

@@ -2,7 +2,7 @@
 #include "tools/sql/server/server.h"
 #include "base/call.h"
 #include "base/check.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "metadata/acl.h"
 #include "metadata/image.h"
 #include "net/client/client_security.h"

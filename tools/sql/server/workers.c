@@ -3,7 +3,7 @@
 #include "tools/sql/server/workers.h"
 #include "base/call.h"
 #include "base/check.h"
-#include "base/ip.h"
+#include "base/text/ip.h"
 #include "net/http/queue.h"
 #include <inttypes.h>
 #include <pthread.h>

@@ -1,8 +1,8 @@
 /* A member's client id is "server" or "prompt", its id and its name, with slashes between them. Members of different releases must agree
  * on that, and on the assignment. */
 #include "tools/sql/service/members.h"
-#include "base/codec.h"
-#include "base/text.h"
+#include "base/compression/codec.h"
+#include "base/text/text.h"
 
 const char *sql_members_group(struct arena *a, const char *service_id)
 {

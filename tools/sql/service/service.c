@@ -1,5 +1,5 @@
 /* The service's thread. In each round it reads the queries and the group's members, and starts and stops workers to match them. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "tools/sql/service/members.h"
 #include "tools/sql/service/worker.h"
 #include <dirent.h>

@@ -1,5 +1,5 @@
 /* INSERT that runs once. It makes all its records before it writes the first, so a wrong row writes nothing. */
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "tools/sql/formats/codec.h"
 #include "tools/sql/statements/statements.h"
 

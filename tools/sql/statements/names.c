@@ -1,5 +1,5 @@
 /* Finds the stream, table or topic that a name means. No message names a topic that the caller may not describe. */
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "tools/cli/flags.h"
 #include "tools/sql/running/processing_log.h"
 #include "tools/sql/statements/session.h"

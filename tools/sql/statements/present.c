@@ -1,5 +1,5 @@
 /* Turns an outcome into the tables that a person sees at the prompt or in the page. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "tools/sql/service/status.h"
 #include "tools/sql/statements/statements.h"
 

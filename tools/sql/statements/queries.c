@@ -1,6 +1,6 @@
 /* Creates, replaces, pauses and ends persistent queries. They only enter the catalog here; service/ and running/ run them. */
-#include "base/map.h"
-#include "base/text.h"
+#include "base/containers/map.h"
+#include "base/text/text.h"
 #include "metadata/topic_name.h"
 #include "tools/sql/running/run.h"
 #include "tools/sql/service/service.h"

@@ -1,6 +1,6 @@
 /* A statement's rights, and its access to the catalog. */
 #include "tools/sql/statements/session.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "metadata/topic_name.h"
 #include "tools/sql/running/processing_log.h"
 #include "tools/sql/syntax/token.h"

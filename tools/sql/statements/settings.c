@@ -1,6 +1,6 @@
 /* Which of ksqlDB's properties SET takes. Those that only tune Kafka Streams or ksqlDB's server are accepted and forgotten. */
 #include "tools/sql/statements/settings.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "metadata/topic_name.h"
 #include <fnmatch.h>
 

@@ -3,7 +3,7 @@
  * Memory: a list and its texts lie in the heap.
  * Always: a list of settings has only names from the table in settings.c, with checked values. So it has no secrets, and may be stored. */
 #pragma once
-#include "base/properties.h"
+#include "base/text/properties.h"
 #include "tools/sql/common/error.h"
 
 #define SQL_OFFSET_RESET "auto.offset.reset"

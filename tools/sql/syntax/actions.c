@@ -1,5 +1,5 @@
 /* The actions of grammar.y that are longer than a line. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "tools/sql/syntax/parser.h"
 #include <ctype.h>
 

@@ -1,6 +1,6 @@
 #include "tools/sql/syntax/complete.h"
-#include "base/text.h"
-#include "base/utf8.h"
+#include "base/text/text.h"
+#include "base/text/utf8.h"
 #include "tools/sql/syntax/parse.h"
 #include "tools/sql/syntax/token.h"
 #include <ctype.h>

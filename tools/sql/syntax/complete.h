@@ -1,6 +1,6 @@
 /* What a prompt needs to know about unfinished SQL. It sends no requests, and accepts any bytes. */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 
 struct sql_words {
     VECTOR(const char *);

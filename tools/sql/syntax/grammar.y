@@ -2,7 +2,7 @@
 
 %include {
 #undef NDEBUG /* or lemon leaves out the names of the tokens */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "tools/sql/syntax/parser.h"
 #include <assert.h>
 

@@ -1,6 +1,6 @@
 /* Feeds the grammar with tokens, and words its errors. */
-#include "base/text.h"
-#include "base/utf8.h"
+#include "base/text/text.h"
+#include "base/text/utf8.h"
 #include "grammar.h"
 #include "tools/sql/syntax/parser.h"
 

@@ -3,7 +3,7 @@
  * Memory: results lie in the arena, and point into the text.
  * Always: any bytes are accepted or refused with their place. */
 #pragma once
-#include "base/properties.h"
+#include "base/text/properties.h"
 #include "tools/sql/common/error.h"
 #include "tools/sql/syntax/tree.h"
 

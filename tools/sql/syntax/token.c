@@ -1,5 +1,5 @@
 #include "tools/sql/syntax/token.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include <ctype.h>
 
 /* Returns 0 past the end. */

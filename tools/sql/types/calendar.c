@@ -1,6 +1,6 @@
-/* Reads and prints times. base/calendar.h begins at the year 1, so dates are moved there by whole eras of 400 years. */
+/* Reads and prints times. base/text/calendar.h begins at the year 1, so dates are moved there by whole eras of 400 years. */
 #include "tools/sql/types/calendar.h"
-#include "base/calendar.h"
+#include "base/text/calendar.h"
 #include <ctype.h>
 #include <stdlib.h>
 

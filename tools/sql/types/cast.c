@@ -1,6 +1,6 @@
 /* CAST. A number loses its fraction on the way to an integer, and is rounded half up to a DECIMAL. It never wraps around. */
-#include "base/crypto.h"
-#include "base/text.h"
+#include "base/crypto/crypto.h"
+#include "base/text/text.h"
 #include "tools/sql/types/calendar.h"
 #include "tools/sql/types/decimal.h"
 #include <strings.h>

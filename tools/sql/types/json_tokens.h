@@ -1,6 +1,6 @@
 /* The tokens of JSON, for json_text.c and the format JSON. They are inline because they are the inner loop of most queries. */
 #pragma once
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "tools/sql/types/json_text.h"
 #include <ctype.h>
 #include <endian.h>

@@ -8,7 +8,7 @@
  *   MAP             the same, with the entries in the order of their keys
  *   all others      80 + n, or 7f - n if the number is negative, and then its last n bytes, big-endian. The bytes before those are all
  *                   00, or all ff. A DECIMAL is stored without its scale */
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "tools/sql/types/calendar.h"
 #include "tools/sql/types/decimal.h"
 #include <endian.h>

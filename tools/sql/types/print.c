@@ -1,5 +1,5 @@
 /* Prints values as text and as JSON. */
-#include "base/crypto.h"
+#include "base/crypto/crypto.h"
 #include "tools/sql/types/calendar.h"
 #include "tools/sql/types/decimal.h"
 #include <math.h>

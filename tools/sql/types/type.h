@@ -3,7 +3,7 @@
  * Memory: a type never changes. It is static, or lies in the arena of its statement.
  * Always: every value may be NULL. A type is at most SQL_DEPTH_MAX levels deep, so code may recurse over types and values. */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 
 enum { SQL_DEPTH_MAX = 200, SQL_PRECISION_MAX = 1000 };
 

@@ -4,7 +4,7 @@
  * Always: a value that isn't NULL has the kind of its type, and a decimal has its type's scale. A STRING is valid UTF-8. The keys of a
  *         MAP differ from each other. A zeroed value is NULL. */
 #pragma once
-#include "base/json.h"
+#include "base/text/json.h"
 #include "tools/sql/common/error.h"
 #include "tools/sql/types/type.h"
 
@@ -58,7 +58,7 @@ bool sql_boolean_parse(struct slice text, bool *out);
 
 /* Appends the value as CAST(… AS STRING) gives it. NULL is "null", and BYTES are in base64. */
 void sql_value_print(struct bytes *out, const struct sql_value *value, const struct sql_type *type);
-/* Writes the value as ksqlDB's REST API does: times as ISO 8601, BYTES in base64. `name` is as in base/json.h. */
+/* Writes the value as ksqlDB's REST API does: times as ISO 8601, BYTES in base64. `name` is as in base/text/json.h. */
 void sql_value_print_json(struct json *j, const char *name, const struct sql_value *value,
                           const struct sql_type *type);
 

@@ -1,4 +1,4 @@
-#include "base/growth.h"
+#include "base/fairness/growth.h"
 #include "broker/services/group/streams/streams_heartbeat.h"
 #include "broker/services/group/streams/streams_internal.h"
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "base/text.h"
+#include "base/text/text.h"
 #include "broker/services/group/streams/streams_internal.h"
 
 /* The records of a streams group: the five of membership.h, and its topology. The topology is written once, before all others. So

@@ -1,5 +1,5 @@
 /* Takes a request of the REST API from its admission to its response: its rights, its calls to the coordinator, and its work in the pool. */
-#include "base/account.h"
+#include "base/fairness/account.h"
 #include "broker/services/registry/rest/rest_internal.h"
 #include "metadata/acl.h"
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 /* What the files of the REST API share. */
 #pragma once
-#include "base/text.h"
-#include "base/unpacker.h"
+#include "base/compression/unpacker.h"
+#include "base/text/text.h"
 #include "broker/request/caller.h"
 #include "broker/services/registry/calls/registry_calls.h"
 #include "broker/services/registry/rest/rest.h"

@@ -1,5 +1,5 @@
 /* Decides the registry's requests: registrations, deletions and changes of settings here, and the others in reads.c. */
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "broker/services/registry/state/registry_internal.h"
 
 /* ---- what every change has to pass ---- */

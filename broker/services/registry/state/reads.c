@@ -1,5 +1,5 @@
 /* Builds the registry's responses, and decides the operations that only read. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "broker/services/registry/state/registry_internal.h"
 #include <stdarg.h>
 #include <stdio.h>

@@ -10,7 +10,7 @@
  * A null subject is the whole registry, and a null value deletes the key. The last kind is weir's own, and ends each of its batches. So
  * the topic is weir's exactly if that is its last record, and no compaction makes the registry forget that an id was used. Subjects of
  * other contexts have ids of their own, and are skipped. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "broker/services/registry/state/registry_internal.h"
 
 #define OWN_SUBJECT "weir"

@@ -1,5 +1,5 @@
 /* Keeps the registry's subjects, versions and schemas in memory. */
-#include "base/siphash.h"
+#include "base/crypto/siphash.h"
 #include "broker/services/registry/state/registry_internal.h"
 
 void charge_set(struct registry *reg, struct charge *c, struct slice owner, size_t bytes)

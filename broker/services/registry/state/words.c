@@ -1,6 +1,6 @@
 /* The words and the JSON that the registry's records and its REST API share. */
-#include "base/text.h"
-#include "base/utf8.h"
+#include "base/text/text.h"
+#include "base/text/utf8.h"
 #include "broker/services/registry/state/registry.h"
 #include "schema/schema.h"
 

@@ -1,5 +1,5 @@
 /* Carries out the tasks of share groups (share_task.h) for the group coordinator, on its loop. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "base/time.h"
 #include "base/trace.h"
 #include "broker/services/coordinator/coordinator.h"

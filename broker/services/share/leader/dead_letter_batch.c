@@ -1,5 +1,5 @@
 #include "broker/services/share/leader/dead_letter_batch.h"
-#include "base/vector.h"
+#include "base/containers/vector.h"
 
 enum {
     LETTERS_MAX = 500,

@@ -16,8 +16,8 @@
  *         3. a range has a holder if and only if it is ACQUIRED, and its delivery count is then at least 1
  *         4. `start` never moves back, and a finished record stays finished */
 #pragma once
+#include "base/containers/vector.h"
 #include "base/err.h"
-#include "base/vector.h"
 #include "broker/services/share/leader/share_counts.h"
 #include "broker/services/share/state/share_batch.h"
 

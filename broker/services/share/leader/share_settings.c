@@ -1,5 +1,5 @@
 #include "broker/services/share/leader/share_settings.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "broker/services/share/leader/dead_letters.h"
 #include "config/topic_config.h"
 

@@ -1,4 +1,4 @@
-#include "base/text.h"
+#include "base/text/text.h"
 #include "broker/services/share/leader/shares_internal.h"
 
 enum { CLIENT_ID_MAX = 255 }; /* of the copy, for which no user pays */

@@ -1,8 +1,8 @@
 /* Declarations shared by the files of share/. */
 #pragma once
-#include "base/account.h"
 #include "base/call.h"
 #include "base/check.h"
+#include "base/fairness/account.h"
 #include "broker/data/replica/records.h"
 #include "broker/data/replica/watchers.h"
 #include "broker/services/share/leader/dead_letters.h"
@@ -98,7 +98,7 @@ void shares_release(struct shares *all);
 /* A heap whose blocks are charged to `user`. It holds a reference to the account. */
 struct heap *shares_heap_new(struct shares *all, struct account *user);
 void shares_heap_drop(struct heap *heap, struct account *user);
-/* Reports a refusal. is_new: as in base/growth.h. */
+/* Reports a refusal. is_new: as in base/fairness/growth.h. */
 bool shares_may_grow(struct shares *all, const struct account *user, bool is_new, struct slice group_id);
 struct group_settings *group_settings_open(struct shares *all, struct slice group_id);
 void group_settings_refresh(struct shares *all, struct group_settings *g);

@@ -1,5 +1,5 @@
 #include "broker/services/share/state/share_entry.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "proto/field.h"
 #include "proto_gen.h"
 #include <stdio.h>

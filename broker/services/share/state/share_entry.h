@@ -4,7 +4,7 @@
  * Loop:   any.
  * Memory: strings and batches aren't copied. Arrays come from the arena. */
 #pragma once
-#include "base/vector.h"
+#include "base/containers/vector.h"
 #include "broker/services/share/state/share_batch.h"
 #include "proto/wire.h"
 

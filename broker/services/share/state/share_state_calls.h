@@ -38,7 +38,7 @@ enum share_state_call_type {
 
 struct share_state_call {
     enum share_state_call_type type;
-    uint64_t user; /* whose turn it takes (base/turns.h) */
+    uint64_t user; /* whose turn it takes (base/fairness/turns.h) */
     struct slice group_id;
     struct slice owner; /* of an INITIALIZE: the user who pays for the state; null: unknown */
     struct uuid topic_id;

@@ -1,6 +1,6 @@
 /* Tests the requests that brokers and operators send to the controller, over connections to a whole node. The controller's rules are
  * tested in tests/unit/metadata. */
-#include "base/account.h"
+#include "base/fairness/account.h"
 #include "base/trace.h"
 #include "broker/node/node.h"
 #include "broker/request/audit_backlog.h"

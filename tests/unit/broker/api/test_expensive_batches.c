@@ -1,5 +1,5 @@
 /* Tests batches that are expensive to decompress or compress, on a whole node. The unpacker does that work in the background. */
-#include "base/unpacker.h"
+#include "base/compression/unpacker.h"
 #include "broker/node/node.h"
 #include "tests/unit/broker/support/node_world.h"
 

@@ -1,4 +1,4 @@
-/* Users pay for their groups and transactional ids (broker/services/step/owner.h), and none can take the room of the others (base/growth.h). */
+/* Users pay for their groups and transactional ids (broker/services/step/owner.h), and none can take the room of the others (base/fairness/growth.h). */
 #include "tests/unit/broker/services/group/group_client.h"
 #include "tests/unit/broker/services/transaction/transaction_world.h"
 #include "tests/unit/broker/support/node_world.h"

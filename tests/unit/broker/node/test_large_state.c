@@ -1,5 +1,5 @@
 /* Clients can build large groups and transactions with many cheap requests. The step that follows must not take quadratic time. */
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "broker/services/group/assignor.h"
 #include "broker/services/group/topic_search.h"
 #include "broker/services/transaction/marker_sender.h"

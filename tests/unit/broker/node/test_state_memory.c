@@ -1,4 +1,4 @@
-/* Groups, transactional ids and metadata stay within their memory limits (base/growth.h), and existing ones keep working. */
+/* Groups, transactional ids and metadata stay within their memory limits (base/fairness/growth.h), and existing ones keep working. */
 #include "base/trace.h"
 #include "tests/unit/broker/services/group/group_client.h"
 #include "tests/unit/broker/support/node_world.h"

@@ -1,5 +1,5 @@
 /* One user can't take the connections, the open files or the audit log from the others. */
-#include "base/account.h"
+#include "base/fairness/account.h"
 #include "base/trace.h"
 #include "broker/node/node.h"
 #include "broker/request/audit_backlog.h"

@@ -1,6 +1,6 @@
 /* Both kinds of bucket in the simulator: a directory, the simulated S3 server, and a server that follows a script. */
 #include "base/http_client.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "bucket/store/bucket.h"
 #include "tests/sim/bucket/s3_server.h"
 #include "tests/unit/config/config_world.h"

@@ -1,5 +1,5 @@
 /* Golden texts and messages. JSON is written with ` for ". tests/schemas/test_avro.py compares with Java. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "schema/schema.h"
 #include "tests/check.h"
 

@@ -1,6 +1,6 @@
 #include "tests/unit/tools/sql/memory_cluster.h"
 #include "base/check.h"
-#include "base/map.h"
+#include "base/containers/map.h"
 #include <stdlib.h>
 #include <unistd.h>
 

@@ -1,5 +1,5 @@
 /* Tests the catalog's log of changes (tools/sql/catalog/catalog.h). */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "tests/unit/tools/sql/memory_cluster.h"
 #include "tools/sql/catalog/catalog.h"
 

@@ -3,8 +3,8 @@
  *
  * A script has records such as "S:1,2,x@30/1": the source, its columns, the timestamp and the partition. "_" is NULL, and a record with
  * only a key is a tombstone. Changes are written alike, with "-" before a tombstone and with their window. */
-#include "base/list.h"
-#include "base/text.h"
+#include "base/containers/list.h"
+#include "base/text/text.h"
 #include "tests/check.h"
 #include "tools/sql/flow/clock.h"
 #include "tools/sql/flow/flow.h"

@@ -1,6 +1,6 @@
 /* Tests the text of results and errors (tools/console/sql_format.h and sql_table.h). */
-#include "base/text.h"
-#include "base/utf8.h"
+#include "base/text/text.h"
+#include "base/text/utf8.h"
 #include "tests/check.h"
 #include "tools/console/sql_format.h"
 #include "tools/console/sql_table.h"

@@ -1,5 +1,5 @@
 /* The functions of functions.def. */
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "tests/check.h"
 #include "tools/sql/expression/expression.h"
 #include "tools/sql/functions/time_zone.h"

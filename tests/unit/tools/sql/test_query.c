@@ -1,5 +1,5 @@
 /* One-time queries, through the engine. tests/sql/test_relations.py compares many more results with DuckDB's. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "tests/unit/tools/sql/sql_world.h"
 #include <sqlite3.h>
 

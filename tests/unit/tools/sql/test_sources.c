@@ -1,5 +1,5 @@
 /* tools/sql/formats: declarations, sampling, and the bytes of each format. In the bytes of these tests, %ff is one byte, and ' is ". */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "tests/unit/tools/sql/memory_cluster.h"
 #include "tools/sql/common/registry.h"
 #include "tools/sql/formats/codec.h"

@@ -1,5 +1,5 @@
 /* Tests replicas that are away while compaction purges tombstones and transaction markers, on whole nodes. */
-#include "base/codec.h"
+#include "base/compression/codec.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 enum { WAIT_MS = 20000, PRODUCER = 1 };

@@ -1,5 +1,5 @@
 /* Tests the repair of damaged replicas on whole nodes. */
-#include "base/codec.h"
+#include "base/compression/codec.h"
 #include "proto/bigend.h"
 #include "proto/scrub_codes.h"
 #include "tests/unit/broker/support/replicated_topic.h"

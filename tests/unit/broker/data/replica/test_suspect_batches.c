@@ -1,5 +1,5 @@
 /* A disk shows valid batches of another log, with fitting offsets and leader epochs (log/damage/suspect.h). On whole nodes. */
-#include "base/codec.h"
+#include "base/compression/codec.h"
 #include "proto/bigend.h"
 #include "proto/scrub_codes.h"
 #include "tests/unit/broker/support/replicated_topic.h"

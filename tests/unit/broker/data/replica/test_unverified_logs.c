@@ -1,5 +1,5 @@
 /* Tests how logs without a manifest are verified, on whole nodes. */
-#include "base/codec.h"
+#include "base/compression/codec.h"
 #include "proto/bigend.h"
 #include "proto/scrub_codes.h"
 #include "tests/unit/broker/support/replicated_topic.h"

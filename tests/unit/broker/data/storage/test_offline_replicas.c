@@ -1,5 +1,5 @@
 /* Errors that concern the files of one partition, on a disk that works. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "base/trace.h"
 #include "metadata/topic_name.h"
 #include "tests/unit/broker/support/node_world.h"

@@ -1,6 +1,6 @@
 #include "registry_world.h"
 #include "base/check.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "broker/services/step/owner.h"
 
 static const char *const SUBJECTS[] = {"a", "b", "c", NULL};

@@ -1,5 +1,5 @@
 /* Topics that insist on schemas. One node has the topic t and three serving loops, and another one has the only replica of _schemas. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "broker/services/registry/state/registry.h"
 #include "broker/services/registry/validation/subject_cache.h"
 #include "proto/bigend.h"

@@ -1,5 +1,5 @@
 /* Tests the dead-letter queue in a complete node. The group g reads the topic t, and its dead letters go to dlq.t. */
-#include "base/account.h"
+#include "base/fairness/account.h"
 #include "broker/node/node.h"
 #include "broker/security/authorize.h"
 #include "broker/services/share/leader/dead_letter_batch.h"

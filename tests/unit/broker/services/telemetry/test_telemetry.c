@@ -1,4 +1,4 @@
-#include "base/text.h"
+#include "base/text/text.h"
 #include "broker/services/telemetry/telemetry.h"
 #include "tests/check.h"
 #include "tests/unit/config/config_world.h"

@@ -1,5 +1,5 @@
 #include "transaction_world.h"
-#include "base/map.h"
+#include "base/containers/map.h"
 
 void transaction_world_log_in(struct transaction_world *w, const char *user)
 {

@@ -1,5 +1,5 @@
 /* Uploads on whole nodes. Node 0 leads the topic t, whose batches have two records. */
-#include "base/codec.h"
+#include "base/compression/codec.h"
 #include "broker/node/bucket_health.h"
 #include "metadata/kinds/tiers.h"
 #include "proto/batch.h"

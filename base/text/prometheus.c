@@ -1,0 +1,33 @@
+#include "base/text/prometheus.h"
+#include "base/text/utf8.h"
+#include <inttypes.h>
+
+/* In a label's value, backslashes, quotes and line feeds are escaped. Prometheus refuses a whole page that isn't UTF-8, so any other
+ * byte that isn't printable becomes the text \xff, which keeps different names apart. */
+void prometheus_write_label(struct bytes *to, const char *name, struct slice value)
+{
+    bytes_add(to, to->p[to->len - 1] == '{' ? "" : ",", to->p[to->len - 1] != '{');
+    bytes_add(to, name, strlen(name));
+    bytes_add(to, "=\"", 2);
+    for (size_t i = 0, printable = 0; i < value.len; i++) {
+        uint8_t c = value.p[i];
+
+        if (i >= printable)
+            printable = i + utf8_printable_len(slice_of(value.p + i, value.len - i));
+        if (c == '\\' || c == '"' || c == '\n')
+            bytes_printf(to, "\\%c", c == '\n' ? 'n' : c);
+        else if (i < printable)
+            *bytes_more(to, 1) = c;
+        else
+            bytes_printf(to, "\\\\x%02x", c);
+    }
+    bytes_add(to, "\"", 1);
+}
+
+void prometheus_write_value(struct bytes *to, double v)
+{
+    if (v > -0x1p63 && v < 0x1p63 && v == (double)(int64_t)v)
+        bytes_printf(to, " %" PRId64 "\n", (int64_t)v);
+    else
+        bytes_printf(to, " %.10g\n", v);
+}

@@ -1,0 +1,130 @@
+#include "base/text/text.h"
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+
+struct slice slice_trim(struct slice s)
+{
+    while (s.len > 0 && s.p[0] <= ' ')
+        s = slice_of(s.p + 1, s.len - 1);
+    while (s.len > 0 && s.p[s.len - 1] <= ' ')
+        s.len--;
+    return s;
+}
+
+bool slice_cut(struct slice *rest, uint8_t at, struct slice *head)
+{
+    uint8_t *end;
+
+    if (!rest->p)
+        return false;
+    end = rest->len ? memchr(rest->p, at, rest->len) : NULL;
+    *head = slice_of(rest->p, end ? (size_t)(end - rest->p) : rest->len);
+    *rest = end ? slice_of(end + 1, rest->len - head->len - 1) : SLICE_NULL;
+    return true;
+}
+
+struct slice slice_head(struct slice s, size_t max)
+{
+    return slice_of(s.p, s.len < max ? s.len : max);
+}
+
+bool slice_is(struct slice s, const char *text)
+{
+    return slice_eq(s, SLICE(text));
+}
+
+bool slice_is_shell_word(struct slice s)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/:,@+";
+
+    for (size_t i = 0; i < s.len; i++)
+        if (!memchr(plain, s.p[i], sizeof(plain) - 1))
+            return false;
+    return s.len > 0 && s.p[0] != '-';
+}
+
+bool slice_int(struct slice s, int64_t min, int64_t max, int64_t *out)
+{
+    bool minus = s.len > 0 && s.p[0] == '-';
+    uint64_t n = 0, limit = minus ? 0 - (uint64_t)min : (uint64_t)max;
+    size_t i = s.len > 0 && (s.p[0] == '-' || s.p[0] == '+');
+
+    if (i == s.len || (minus && min >= 0))
+        return false;
+    for (; i < s.len; i++) {
+        if (s.p[i] < '0' || s.p[i] > '9' || __builtin_mul_overflow(n, 10u, &n) ||
+            __builtin_add_overflow(n, (uint64_t)(s.p[i] - '0'), &n) || n > limit)
+            return false;
+    }
+    *out = minus ? (int64_t)(0 - n) : (int64_t)n;
+    return *out >= min;
+}
+
+bool slice_is_caseless(struct slice s, const char *text)
+{
+    return s.len == strlen(text) && strncasecmp((const char *)s.p, text, s.len) == 0;
+}
+
+bool slice_is_true(struct slice s)
+{
+    return slice_is_caseless(slice_trim(s), "true");
+}
+
+int slice_edit_distance(struct slice a, struct slice b)
+{
+    enum { LEN_MAX = 255 };
+    int row[LEN_MAX + 1];
+
+    if (a.len > LEN_MAX || b.len > LEN_MAX)
+        return INT32_MAX;
+    for (size_t j = 0; j <= b.len; j++)
+        row[j] = (int)j;
+    for (size_t i = 1; i <= a.len; i++) {
+        int diagonal = row[0];
+
+        row[0] = (int)i;
+        for (size_t j = 1; j <= b.len; j++) {
+            const int replaced = diagonal + (a.p[i - 1] != b.p[j - 1]);
+            const int shifted = (row[j] < row[j - 1] ? row[j] : row[j - 1]) + 1;
+
+            diagonal = row[j];
+            row[j] = replaced < shifted ? replaced : shifted;
+        }
+    }
+    return row[b.len];
+}
+
+int hex_digit(uint8_t c)
+{
+    return c >= '0' && c <= '9'                     ? c - '0'
+           : (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10
+                                                    : -1;
+}
+
+bool slice_starts_with(struct slice s, const char *prefix)
+{
+    return slice_is(slice_head(s, strlen(prefix)), prefix);
+}
+
+const char *text_of_double(struct arena *a, double d)
+{
+    char text[40], *e;
+    int digits = 0;
+
+    if (isinf(d))
+        return d > 0 ? "Infinity" : "-Infinity";
+    if (d == 0 || (fabs(d) >= 1e-3 && fabs(d) < 1e7)) {
+        do {
+            snprintf(text, sizeof(text), "%.*f", ++digits, d);
+        } while (strtod(text, NULL) != d && digits < 20);
+        return arena_str(a, SLICE(text));
+    }
+    do {
+        snprintf(text, sizeof(text), "%.*e", ++digits, d);
+    } while (strtod(text, NULL) != d && digits < 17);
+    e = strchr(text, 'e');
+    *e = '\0';
+    return arena_printf(a, "%sE%d", text, atoi(e + 1));
+}

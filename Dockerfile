@@ -21,6 +21,7 @@ COPY cluster cluster
 COPY schema schema
 COPY bucket bucket
 COPY broker broker
+COPY sql sql
 COPY tools tools
 RUN make -j"$(nproc)" install DESTDIR=/installed PREFIX=/usr LDFLAGS=-s
 

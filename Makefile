@@ -63,7 +63,7 @@ SQL_LIBS := $(call pkg_config,--libs sqlite3)
 # Sources: what lies in a product folder is built; nothing else needs to know. A folder may be missing, because each step
 # of the Dockerfile has only those that it needs.
 sources = $(sort $(shell find $(1) -name '*.c' 2>/dev/null))
-LIB_SRC := $(call sources,base proto schema log metadata quorum config net cluster bucket broker tools \
+LIB_SRC := $(call sources,base proto schema log metadata quorum config net cluster bucket broker sql tools \
 	! -path 'base/linux/io_uv*.c' ! -path tools/weir.c ! -path 'tools/console/program/*')
 UV_SRC := $(sort $(wildcard base/linux/io_uv*.c))
 SIM_SRC := $(call sources,tests/sim tests/wire ! -path tests/sim/main.c)
@@ -98,10 +98,10 @@ $(GEN)/%.pb-c.c $(GEN)/%.pb-c.h: %.proto | requirements
 .SECONDARY: $(GEN)/quorum.pb-c.c $(GEN)/otlp.pb-c.c $(GEN)/file_descriptor.pb-c.c $(GEN)/newer.pb-c.c
 $(B)/tests/unit/quorum/test_message_format.o: $(GEN)/newer.pb-c.h
 # lemon also writes grammar.h, and writes both even if the grammar has conflicts.
-$(GEN)/grammar.c: tools/sql/syntax/grammar.y | requirements
+$(GEN)/grammar.c: sql/syntax/grammar.y | requirements
 	@mkdir -p $(GEN)
 	lemon -q -d$(GEN) $< || { rm -f $@; false; }
-$(B)/tools/sql/syntax/parse.o: $(GEN)/grammar.c
+$(B)/sql/syntax/parse.o: $(GEN)/grammar.c
 # In the form of schema/protobuf/built_in.txt, and without comments.
 $(GEN)/google_protobuf.txt: | requirements
 	@mkdir -p $(GEN)
@@ -114,7 +114,7 @@ $(B)/%.o: %.c $(GEN_STAMP)
 	@mkdir -p $(@D)
 	@echo "  cc $<"; $(CC) $(ALL_CFLAGS) -MD -MP -c $< -o $@
 # These compute with numbers that come from brokers. An absurd number may give an absurd result, but no undefined behaviour.
-$(B)/tools/%.o $(B)/cluster/%.o: ALL_CFLAGS += -fwrapv
+$(B)/tools/%.o $(B)/sql/%.o $(B)/cluster/%.o: ALL_CFLAGS += -fwrapv
 $(B)/broker/monitor/page.o: $(wildcard broker/monitor/page.*)
 $(B)/net/http/page_css.o: net/http/page.css
 $(B)/tools/ui/files.o: $(wildcard tools/ui/page/*)

@@ -84,7 +84,7 @@ UNUSED_HEAD = "Settings of Kafka that weir doesn't use"
 
 FUNCTIONS_HEAD = """# SQL functions
 
-<!-- `make docs` writes this page from tools/sql/functions/functions.def. -->
+<!-- `make docs` writes this page from sql/functions/functions.def. -->
 
 These are the functions of [`weir sql`](sql.md). Names and meanings are ksqlDB's, except for the window
 functions and those that say "weir only". Positions count from 1.
@@ -277,7 +277,7 @@ def compatibility_page():
 
 
 def functions_page():
-    source = (ROOT / "tools/sql/functions/functions.def").read_text(encoding="utf-8")
+    source = (ROOT / "sql/functions/functions.def").read_text(encoding="utf-8")
     sections = {}
     for category, name, signature, what in re.findall(r'(?m)^[A-Z]+\(([\w ]+), (\w+), \w+,\s+"(.*?)",\s+(".*?")[,)]', source):
         forms = "<br>".join(f"`{name}{form}`" for form in signature.split(" | "))

@@ -89,7 +89,7 @@ fuzz-build:
 
 $(B)/schema_probe: $(call obj,tests/schemas/probe.c $(UV_SRC)) $(LIB)
 	$(CC) $(ALL_LDFLAGS) $^ -o $@ $(LIBS)
-MEMORY_CLUSTER_SRC := $(wildcard tests/unit/tools/sql/memory_*.c)
+MEMORY_CLUSTER_SRC := $(wildcard tests/unit/sql/memory_*.c)
 $(B)/sql_probe: $(call obj,tests/sql/probe.c $(MEMORY_CLUSTER_SRC) $(UV_SRC)) $(LIB)
 	$(CC) $(ALL_LDFLAGS) $^ -o $@ $(SQL_LIBS) $(LIBS)
 $(B)/wire_gen: $(call obj,tests/interop/wire/wire_gen.c tests/wire/random.c $(UV_SRC)) $(LIB)

@@ -1,5 +1,6 @@
 /* Finds the command that the arguments name, and prints the help texts. */
 #include "tools/cli/commands.h"
+#include "base/text/text.h"
 #include "cluster/findings.h"
 #include "tools/cli/screen.h"
 #include "tools/cli/short_form.h"

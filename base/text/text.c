@@ -96,6 +96,23 @@ int slice_edit_distance(struct slice a, struct slice b)
     return row[b.len];
 }
 
+const char *closest_spelling(const char *word, const char *const *candidates, int n)
+{
+    int limit = (int)strlen(word) / 3 + 1;
+    const char *best = NULL;
+
+    for (int i = 0; i < n; i++) {
+        int d =
+            strcasecmp(word, candidates[i]) == 0 ? 0 : slice_edit_distance(SLICE(word), SLICE(candidates[i]));
+
+        if (d <= limit) {
+            limit = d - 1;
+            best = candidates[i];
+        }
+    }
+    return best;
+}
+
 int hex_digit(uint8_t c)
 {
     return c >= '0' && c <= '9'                     ? c - '0'

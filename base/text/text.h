@@ -17,5 +17,7 @@ bool slice_int(struct slice s, int64_t min, int64_t max, int64_t *out);
 int hex_digit(uint8_t c); /* its value; -1: it is no such digit */
 /* How many letters have to be inserted, deleted or replaced. INT32_MAX if a text is longer than a topic's name can be. */
 int slice_edit_distance(struct slice a, struct slice b);
+/* Returns the candidate with the most similar spelling, or NULL if none is similar. */
+const char *closest_spelling(const char *word, const char *const *candidates, int n);
 /* As Java's Double.toString(): 0.5, 100.0, 1.0E7. `d` isn't NaN. */
 const char *text_of_double(struct arena *a, double d);

@@ -1,5 +1,5 @@
 /* A parsed Avro schema: a graph of types, which has cycles where a record refers to itself. Only this folder and
- * tools/sql/formats include it.
+ * sql/formats include it.
  * Memory: as schema/schema.h says. Types point into the JSON that defined them, and to the types of imported schemas.
  * Always: each cycle passes through a record; no branch of a union is a union; the names in a list differ. */
 #pragma once

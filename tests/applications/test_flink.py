@@ -99,7 +99,7 @@ def write_generated(node):
 
 
 def test_an_exported_query_gives_the_same_rows_on_flink(node, tmp_path):
-    """These queries have each form that tools/sql/flink/flink.c accepts."""
+    """These queries have each form that sql/flink/flink.c accepts."""
     def rows(lines):
         return Counter(frozenset((name, value) for name, value in json.loads(line).items() if not name.startswith("WINDOW")) for line in lines)
 

@@ -1,9 +1,9 @@
 /* Statements and records through the engine of weir sql, on the cluster in memory.
  * An input is SQL up to its first newline. Each further line is a record: a byte that decides its partition, key and time, then its value. */
 #include "base/text/text.h"
+#include "sql/engine.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/unit/tools/sql/memory_cluster.h"
-#include "tools/sql/engine.h"
+#include "tests/unit/sql/memory_cluster.h"
 #include <sqlite3.h>
 
 enum { PARTITIONS = 3, INTERRUPT_CHECKS_MAX = 1000, SQLITE_BYTES_MAX = 64 << 20 };

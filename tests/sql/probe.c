@@ -2,10 +2,10 @@
 #include "base/check.h"
 #include "base/containers/list.h"
 #include "base/text/text.h"
-#include "tests/unit/tools/sql/memory_cluster.h"
-#include "tools/sql/common/registry.h"
-#include "tools/sql/engine.h"
-#include "tools/sql/running/run.h"
+#include "sql/common/registry.h"
+#include "sql/engine.h"
+#include "sql/running/run.h"
+#include "tests/unit/sql/memory_cluster.h"
 #include <stdlib.h>
 
 struct probe {

@@ -1,4 +1,4 @@
-"""EMIT CHANGES while the cluster changes. tests/unit/tools/sql/test_push.c tests the order of rows."""
+"""EMIT CHANGES while the cluster changes. tests/unit/sql/test_push.c tests the order of rows."""
 from sql.support import Record, RunningQuery, create_topic, produce, query as run_query
 
 

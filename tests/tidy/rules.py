@@ -9,7 +9,7 @@ FUNCTION_MAX, FILE_MAX, COLUMNS = 70, 1000, 110
 # The parts of each folder, from the lowest to the highest. A part includes only from itself and from those before it. Parts that are joined
 # by | stand side by side: neither includes the other. A dot stands for the files that lie directly in the folder.
 ORDER = {
-    "": "base proto schema|log|metadata quorum|config|net|cluster bucket broker tools tests|deploy",
+    "": "base proto schema|log|metadata quorum|config|net|cluster bucket broker|sql tools tests|deploy",
     "schema": ". avro|protobuf|json",
     "net": ". sasl client|http",
     "bucket": "store format sweep|restore",
@@ -19,18 +19,19 @@ ORDER = {
     "broker/services": "step coordinator transaction|telemetry|registry group share backup",
     "broker/services/share": "state leader|group",
     "broker/services/registry": "state calls rest|validation .",
-    "tools": "cli client node admin groups reassign schemas sql health roll dump metadata backup migrate lab ui console .",
-    "tools/sql": "common types syntax functions expression formats once|flow running catalog service flink statements . server",
+    "tools": "cli client node admin groups reassign schemas health roll dump metadata backup migrate lab ui console .",
+    "sql": "common types syntax functions expression formats once|flow running catalog service flink statements . server",
 }
 # What the order would allow, but these files may not include: why.
 WALLS = [(r"broker/(data|services)/.*", r"broker/control/.*", "the data plane includes nothing of the control plane"),
          (r"tools/(?!node/|lab/|migrate/).*", r"broker/.*", "only the commands that set up a node include the broker"),
          (r"tools/(node|lab|migrate)/.*", r"broker/(?!server/).*", "a command includes only broker/server"),
+         (r"sql/.*", r"(log|quorum|config|cluster|bucket)/.*", "SQL is a client of the cluster, and knows nothing of a node's insides"),
          (r"(net|cluster)/.*", r"log/.*", "the network and the view of a cluster know no log"),
          (r"(cluster|schema|base/text|base/containers|base/crypto)/.*", r"base/(io|call|pool|trace)\.h", "this folder is pure"),
          (r"base/(text|containers|crypto)/.*", r"base/(compression|fairness|linux)/.*", "this folder is pure")]
 PURE = ("base", "proto", "schema", "log", "metadata", "quorum", "config", "net", "cluster", "bucket", "broker")
-PRODUCT = (*PURE, "tools")
+PRODUCT = (*PURE, "sql", "tools")
 GENERATED = {"proto_gen.h": "proto", "quorum.pb-c.h": "proto", "otlp.pb-c.h": "proto"}
 
 # Headers that one place alone includes.
@@ -38,7 +39,7 @@ SEAMS = [(r"uv\.h|uv/.*", r"base/linux/io_uv\w*\.[ch]"),
          (r"raft\.h|raft/.*", r"quorum/.*"),
          (r"zstd\w*\.h|lz4\w*\.h|snappy\S*\.h|zlib\.h|xxhash\.h|isa-l\.h|isa-l/.*|igzip\w*\.h|crc\.h", r"base/compression/codec\w*\.c"),
          (r"pcre2\.h", r"base/text/regex\.c"),
-         (r"jansson\.h", r"net/sasl/jwt\.c|schema/document\.c|tools/.*"),
+         (r"jansson\.h", r"net/sasl/jwt\.c|schema/document\.c|sql/.*|tools/.*"),
          (r"llhttp\.h|http_parser\.h", r"net/http/reader\.c"),
          (r"protobuf-c/.*", r"proto/protobuf\.h"),
          (r"quorum\.pb-c\.h", r"quorum/message_kinds\.h"),
@@ -48,9 +49,9 @@ SEAMS = [(r"uv\.h|uv/.*", r"base/linux/io_uv\w*\.[ch]"),
          (r"gssapi/.*|krb5.*", r"base/linux/io_uv_kerberos\.c"),
          (r"curl/.*", r"base/linux/io_uv_curl\.c"),
          (r"librdkafka/.*|histedit\.h", r"tools/console/program/.*"),
-         (r"sqlite3\.h", r"tools/sql/.*"),
+         (r"sqlite3\.h", r"sql/.*"),
          (r"pthread\.h|threads\.h|sys/socket\.h|netinet/.*|fcntl\.h|sys/mman\.h|sys/stat\.h|sys/epoll\.h|dirent\.h",
-          r"base/linux/io_uv\w*\.[ch]|tools/.*|tests/.*")]
+          r"base/linux/io_uv\w*\.[ch]|sql/.*|tools/.*|tests/.*")]
 
 # What an object of a pure folder may take from outside: functions of memory and text alone. All else is the world.
 ALLOWED = re.compile(
@@ -309,7 +310,7 @@ def check_dead(root, files):
 
 
 def product_objects(root, build):
-    """Path of the source without its ending -> object. Objects whose source is gone are left out, and so is the grammar of tools/sql."""
+    """Path of the source without its ending -> object. Objects whose source is gone are left out, and so is the grammar of sql."""
     found = {str(o.relative_to(build))[:-2]: o for folder in (*PURE, "build/gen") for o in (build / folder).rglob("*.o")}
     return {p: o for p, o in found.items() if (root / f"{p}.c").exists() and p != "build/gen/grammar"}
 

@@ -36,7 +36,7 @@ CASES = [
         ("net/a.c", "broker/node/a.h"), ("net/a.c", "config/a.h"), ("net/a.c", "net/http/a.h"), ("cluster/a.c", "net/a.h"),
         ("broker/api/a.c", "tests/a.h"), ("broker/request/a.c", "broker/api/a.h"), ("broker/control/voters/a.c", "broker/data/storage/a.h"),
         ("broker/data/storage/a.c", "broker/data/replica/a.h"), ("tools/client/a.c", "tools/admin/a.h"),
-        ("tools/sql/syntax/a.c", "tools/sql/engine.h")]),
+        ("sql/syntax/a.c", "sql/engine.h")]),
     *((rules.check_order, including(path, header), []) for path, header in [
         ("broker/api/a.c", "proto_gen.h"), ("broker/api/a.c", "broker/api/b.h"), ("broker/server/a.c", "broker/control/voters/a.h"),
         ("tools/a.c", "tools/lab/a.h"), ("tests/a.c", "broker/api/a.h"), ("base/a.c", "sys/stat.h")]),

@@ -6,23 +6,6 @@
 #include <stdlib.h>
 #include <strings.h>
 
-const char *closest_spelling(const char *word, const char *const *candidates, int n)
-{
-    int limit = (int)strlen(word) / 3 + 1;
-    const char *best = NULL;
-
-    for (int i = 0; i < n; i++) {
-        int d =
-            strcasecmp(word, candidates[i]) == 0 ? 0 : slice_edit_distance(SLICE(word), SLICE(candidates[i]));
-
-        if (d <= limit) {
-            limit = d - 1;
-            best = candidates[i];
-        }
-    }
-    return best;
-}
-
 static int count_flags(const struct flag *rows)
 {
     int n = 0;

@@ -67,9 +67,6 @@ bool flag_set(struct flags *f, const char *name, const char *text, struct bytes 
 /* If a flag was given by its older name, copies its value to the new one. */
 void flag_apply_alias(struct flags *f, const char *older, const char *name);
 
-/* Returns the candidate with the most similar spelling, or NULL if none is similar. */
-const char *closest_spelling(const char *word, const char *const *candidates, int n);
-
 /* Lists the actions and flags of a command with their help, one row each, without headings. The caller drops the table. */
 struct table;
 void flags_build_help_table(const struct flag *rows, struct table *out, struct arena *a);

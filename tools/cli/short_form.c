@@ -1,5 +1,6 @@
 #include "tools/cli/short_form.h"
 #include "base/containers/vector.h"
+#include "base/text/text.h"
 #include "tools/cli/table.h"
 
 static const struct form {

@@ -4,8 +4,8 @@
  * CSV:    RFC 4180 with headings, and LF between lines. A push query of a table has a last column _deleted.
  * Always: control characters are escaped, except in CSV that goes to a file. */
 #pragma once
-#include "tools/sql/common/error.h"
-#include "tools/sql/types/output.h"
+#include "sql/common/error.h"
+#include "sql/types/output.h"
 
 enum sql_format { SQL_FORMAT_TABLE, SQL_FORMAT_VERTICAL, SQL_FORMAT_JSON, SQL_FORMAT_CSV, SQL_FORMAT_COUNT };
 extern const char *const sql_format_names[SQL_FORMAT_COUNT];

@@ -7,7 +7,7 @@
  *
  * Memory: copies one batch. The widths of characters are those of the locale, which must be one of UTF-8. */
 #pragma once
-#include "tools/sql/types/output.h"
+#include "sql/types/output.h"
 
 struct sql_table;
 /* screen_width 0: the table goes to a file. `vertical`: each value gets a line of its own, and none is shortened. */

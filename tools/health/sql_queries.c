@@ -1,4 +1,4 @@
-/* Reads the topics of tools/sql/common/report.h with weir's own client. */
+/* Reads the topics of sql/common/report.h with weir's own client. */
 #include "tools/health/sql_queries.h"
 #include "base/text/text.h"
 #include "tools/cli/screen.h"

@@ -4,8 +4,8 @@
  * Memory: from the session's arena. */
 #pragma once
 #include "cluster/view.h"
+#include "sql/common/report.h"
 #include "tools/client/session.h"
-#include "tools/sql/common/report.h"
 
 /* Reads the reports of all service ids, and adds the queries that need attention to the view. It leaves out what can't be read. */
 struct sql_reports sql_queries_survey(struct tool *t, struct view *v);

@@ -1,8 +1,8 @@
 /* `weir sql`: its flags, and where its statements come from. */
+#include "sql/service/service.h"
+#include "sql/service/status.h"
 #include "tools/console/program/sql_cluster.h"
 #include "tools/console/program/sql_server.h"
-#include "tools/sql/service/service.h"
-#include "tools/sql/service/status.h"
 #include <stdlib.h>
 #include <unistd.h>
 

@@ -1,4 +1,4 @@
-/* The calls of tools/sql/common/cluster.h that use librdkafka's admin requests: for topics, and for the members of groups. */
+/* The calls of sql/common/cluster.h that use librdkafka's admin requests: for topics, and for the members of groups. */
 #include "tools/console/program/sql_cluster.h"
 
 enum { SLICE_MS = 100, BACK_OFF_MS = 50, DELETION_CHECKS = 100, GROUP_TIMEOUT_MS = 3000 };

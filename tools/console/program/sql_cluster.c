@@ -1,9 +1,9 @@
-/* The calls of tools/sql/common/cluster.h for topics and offsets. They use the console's client, which never fetches, so that no request waits
+/* The calls of sql/common/cluster.h for topics and offsets. They use the console's client, which never fetches, so that no request waits
  * behind a long poll. */
 #include "tools/console/program/sql_cluster.h"
 #include "base/check.h"
 #include "metadata/topic_name.h"
-#include "tools/sql/running/store.h"
+#include "sql/running/store.h"
 #include <errno.h>
 #include <poll.h>
 #include <stdarg.h>

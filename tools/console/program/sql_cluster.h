@@ -1,7 +1,7 @@
-/* tools/sql/common/cluster.h on librdkafka. */
+/* sql/common/cluster.h on librdkafka. */
 #pragma once
+#include "sql/common/cluster.h"
 #include "tools/console/program/console.h"
-#include "tools/sql/common/cluster.h"
 
 /* Call it after console_conf_end(), in place of console_create_client(). It doesn't connect: the first call that needs a broker does,
  * and fails with a retriable error if there is none. NULL after console_fail(). */

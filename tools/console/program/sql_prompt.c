@@ -1,11 +1,11 @@
 /* The prompt of `weir sql`. */
 #include "base/containers/list.h"
 #include "base/text/text.h"
+#include "sql/syntax/complete.h"
+#include "sql/syntax/parse.h"
+#include "sql/syntax/token.h"
 #include "tools/console/program/line_editor.h"
 #include "tools/console/program/sql_shell.h"
-#include "tools/sql/syntax/complete.h"
-#include "tools/sql/syntax/parse.h"
-#include "tools/sql/syntax/token.h"
 
 static const char help[] = "The language is ksqlDB's, but a topic needs no declaration. Its columns are\n"
                            "ROWKEY, the fields of its values, ROWTIME, ROWPARTITION and ROWOFFSET.\n"

@@ -1,4 +1,4 @@
-/* The readers of tools/sql/common/cluster.h. Each has a consumer of its own, without a group: one consumer can't read a partition twice, and
+/* The readers of sql/common/cluster.h. Each has a consumer of its own, without a group: one consumer can't read a partition twice, and
  * the long poll of one reader would delay the others. librdkafka follows leader changes, and hides markers and aborted records.
  *
  * Always: 1. A cursor is started from sql_reader_open() until its range has been read. `n_started` counts these cursors.

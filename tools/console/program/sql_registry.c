@@ -1,12 +1,12 @@
-/* tools/sql/common/registry.h on the console's client for the registry. All handles share that client, and take turns with it. Each has
+/* sql/common/registry.h on the console's client for the registry. All handles share that client, and take turns with it. Each has
  * a cache of its own, so records with known schemas need no lock.
  *
  * Memory: a cache is emptied when it has grown beyond 32 MiB.
  * Always: after a failure, requests for schemas by their ids take at most half of a handle's time. */
 #include "base/containers/map.h"
+#include "sql/common/registry.h"
 #include "tools/console/program/sql_cluster.h"
 #include "tools/schemas/versions.h"
-#include "tools/sql/common/registry.h"
 #include <pthread.h>
 #include <signal.h>
 

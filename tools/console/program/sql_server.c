@@ -3,10 +3,10 @@
 #include "base/text/ip.h"
 #include "base/text/text.h"
 #include "net/client/client_security.h"
+#include "sql/common/state_dir.h"
 #include "tools/console/program/sql_cluster.h"
 #include "tools/console/program/tool.h"
-#include "tools/sql/common/state_dir.h"
-#include "tools/sql/server/server.h"
+#include "tools/console/sql_serving.h"
 
 /* ---- the server ---- */
 

@@ -1,9 +1,9 @@
 /* Runs statements for `weir sql`, and shows what they give: results on stdout; progress, notices and errors on stderr. */
 #pragma once
+#include "sql/engine.h"
+#include "sql/server/remote.h"
 #include "tools/console/program/console.h"
 #include "tools/console/sql_format.h"
-#include "tools/sql/engine.h"
-#include "tools/sql/server/remote.h"
 
 struct sql_shell {
     struct console *console;

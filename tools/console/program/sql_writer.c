@@ -1,4 +1,4 @@
-/* The writers of tools/sql/common/cluster.h. Each has a producer of its own. */
+/* The writers of sql/common/cluster.h. Each has a producer of its own. */
 #include "tools/console/program/sql_cluster.h"
 
 enum { SLICE_MS = 500, ABORT_MS = 2000, TIMEOUT_MS = 30000, POLL_RECORDS = 1024 };

@@ -1,0 +1,107 @@
+/* The calls of cluster.h that are made of its other calls, and so exist only once. */
+#include "sql/common/cluster.h"
+
+enum { WAIT_MS = 100, NEW_TOPIC_MS = 10000, SHARED_REPLICAS_MAX = 3 };
+
+/* Finds the replicas of the topic `like`, or the most of any topic if that is NULL. Each request may go to another broker, which may not
+ * know a new topic yet. So this waits for `like`: the cluster's default may be a single replica. */
+static bool find_replicas(struct sql_cluster *c, struct heap *heap, const char *like, int32_t *replicas,
+                          struct sql_error *e)
+{
+    const int64_t deadline_ms = sql_cluster_monotonic_ms(c) + NEW_TOPIC_MS;
+
+    *replicas = -1;
+    do {
+        struct sql_topics all;
+        struct arena a;
+
+        arena_init(&a, heap, SIZE_MAX);
+
+        const bool ok = sql_cluster_list_topics(c, &a, &all, e);
+
+        for (int i = 0; ok && i < all.n; i++)
+            if (all.v[i].replicas > *replicas && (!like || strcmp(all.v[i].name, like) == 0))
+                *replicas = all.v[i].replicas;
+        arena_drop(&a);
+        if (!ok || !like || *replicas > 0)
+            return ok;
+        if (!sql_cluster_sleep_until(c, sql_cluster_monotonic_ms(c) + WAIT_MS))
+            return sql_fail_interrupted(e);
+    } while (sql_cluster_monotonic_ms(c) < deadline_ms);
+    sql_fail(e, "there is no topic %s", like);
+    e->retriable = true;
+    return false;
+}
+
+bool sql_cluster_create_own_topic(struct sql_cluster *c, struct arena *a, const char *name, const char *like,
+                                  const struct properties *settings, struct sql_error *e)
+{
+    struct sql_topic topic = {name, 1, -1};
+    int32_t partitions;
+
+    if (!sql_cluster_count_partitions(c, name, &partitions, e))
+        return false;
+    if (partitions > 0)
+        return true;
+    if (!find_replicas(c, a->heap, like, &topic.replicas, e))
+        return false;
+    if (!like && topic.replicas > SHARED_REPLICAS_MAX)
+        topic.replicas = SHARED_REPLICAS_MAX;
+    return sql_cluster_create_topic(c, &topic, settings, e);
+}
+
+bool sql_cluster_list_offsets(struct sql_cluster *c, struct arena *a, const char *topic, int64_t time_ms,
+                              struct sql_offsets *out, struct sql_error *e)
+{
+    *out = (struct sql_offsets){0};
+    if (!sql_cluster_count_partitions(c, topic, &out->n, e))
+        return false;
+    out->v = arena_alloc(a, out->n * sizeof(*out->v));
+    if (out->n > 0 && !sql_cluster_find_offsets(c, topic, out->n, time_ms, out->v, e))
+        return false;
+    for (int i = 0; i < out->n; i++)
+        out->sum += out->v[i];
+    return true;
+}
+
+enum sql_read sql_read_record(struct sql_cluster *c, struct sql_reader *reader, struct sql_record *record,
+                              struct sql_error *e)
+{
+    while (!sql_cluster_is_interrupted(c)) {
+        const enum sql_read read = sql_reader_next(reader, record, e);
+
+        if (read == SQL_READ_WAIT)
+            sql_cluster_wait(c, WAIT_MS);
+        else if (read != SQL_READ_CAUGHT_UP)
+            return read;
+    }
+    sql_fail_interrupted(e);
+    return SQL_READ_FAILED;
+}
+
+bool sql_cluster_sleep_until(struct sql_cluster *c, int64_t monotonic_ms)
+{
+    while (!sql_cluster_is_interrupted(c)) {
+        const int64_t left_ms = monotonic_ms - sql_cluster_monotonic_ms(c);
+
+        if (left_ms <= 0)
+            return true;
+        sql_cluster_wait(c, left_ms < WAIT_MS ? (int)left_ms : WAIT_MS);
+    }
+    return false;
+}
+
+struct sql_reader *sql_reader_open_whole(struct sql_cluster *c, const char *topic, struct sql_error *e)
+{
+    struct sql_range range = {0};
+
+    if (!sql_cluster_find_offsets(c, topic, 1, SQL_LOG_START, &range.start, e) ||
+        !sql_cluster_find_offsets(c, topic, 1, SQL_LAST_STABLE, &range.end, e))
+        return NULL;
+    return sql_reader_open(c, topic, &range, 1, e);
+}
+
+struct sql_writer *sql_writer_open(struct sql_cluster *c, const char *transactional_id, struct sql_error *e)
+{
+    return sql_writer_open_limited(c, transactional_id, SQL_BATCH_BYTES, e);
+}

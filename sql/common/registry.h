@@ -1,0 +1,23 @@
+/* All that SQL needs from a schema registry. Like cluster.h, it exists twice.
+ *
+ * Memory: a schema is valid until the next of these calls on the same handle.
+ * Errors: retriable if the registry is to blame. */
+#pragma once
+#include "schema/schema.h"
+#include "sql/common/cluster.h"
+
+struct sql_schema {
+    int32_t id;
+    enum schema_type type;
+    const struct schema *parsed; /* NULL: the registry has no such id or subject */
+};
+/* Cached. */
+bool sql_registry_by_id(struct sql_cluster *c, int32_t id, struct sql_schema *out, struct sql_error *e);
+bool sql_registry_latest(struct sql_cluster *c, const char *subject, struct sql_schema *out,
+                         struct sql_error *e);
+bool sql_registry_add(struct sql_cluster *c, const char *subject, enum schema_type type, struct slice text,
+                      struct sql_schema *out, struct sql_error *e);
+/* Makes a schema that the registry has a version of this subject too, with its references. */
+bool sql_registry_add_id(struct sql_cluster *c, const char *subject, int32_t id, struct sql_error *e);
+/* Softly; it may be gone already. */
+bool sql_registry_delete(struct sql_cluster *c, const char *subject, struct sql_error *e);

@@ -1,0 +1,368 @@
+/* Takes statements from a text, and calls the function of statements/ for each. */
+#include "sql/engine.h"
+#include "sql/running/run.h"
+#include "sql/statements/settings.h"
+#include "sql/statements/statements.h"
+#include "sql/syntax/parse.h"
+
+enum { ATTEMPTS_MAX = 30, SCRIPT_DEPTH_MAX = 8 };
+
+struct sql_engine {
+    struct sql_session session;
+    struct last_run {
+        int script_depth;
+        bool has_endless_query, has_undone_work, was_interrupted;
+    } last;
+};
+
+struct sql_engine *sql_engine_new(struct heap *heap, struct sql_cluster *cluster,
+                                  const struct sql_options *options)
+{
+    struct sql_engine *engine = heap_alloc(heap, sizeof(*engine));
+    struct sql_session *session = &engine->session;
+
+    *session = (struct sql_session){.heap = heap,
+                                    .cluster = cluster,
+                                    .options = *options,
+                                    .is_private = options->is_headless || options->read_only};
+    if (!options->service_id)
+        session->options.service_id = SQL_DEFAULT_SERVICE_ID;
+    session->catalog = sql_catalog_new(heap, cluster, session->options.service_id);
+    return engine;
+}
+
+void sql_engine_drop(struct sql_engine *engine)
+{
+    sql_engine_reset(engine, NULL);
+    sql_catalog_drop(engine->session.catalog);
+    heap_free(engine->session.heap, engine);
+}
+
+void sql_engine_reset(struct sql_engine *engine, struct sql_caller *caller)
+{
+    sql_list_clear(engine->session.heap, &engine->session.settings);
+    sql_list_clear(engine->session.heap, &engine->session.variables);
+    engine->session.caller = caller;
+}
+
+void sql_engine_set_read_only(struct sql_engine *engine, bool read_only)
+{
+    engine->session.options.read_only = read_only;
+    engine->session.is_private = read_only || engine->session.options.is_headless;
+}
+
+struct sql_catalog *sql_engine_catalog(struct sql_engine *engine)
+{
+    return engine->session.catalog;
+}
+
+bool sql_engine_set(struct sql_engine *engine, const char *name, const char *value, struct sql_error *e)
+{
+    return sql_settings_put(engine->session.heap, &engine->session.settings, name, value, e);
+}
+
+bool sql_engine_define(struct sql_engine *engine, const char *name, const char *value, struct sql_error *e)
+{
+    return sql_variables_put(engine->session.heap, &engine->session.variables, name, value, e);
+}
+
+/* ---- one statement ---- */
+
+static struct sql_runner runner_of(const struct sql_session *session, struct sql_output *output)
+{
+    return (struct sql_runner){.heap = session->heap,
+                               .cluster = session->cluster,
+                               .output = output,
+                               .service_id = session->options.service_id,
+                               .state_dir = session->options.state_dir};
+}
+
+static bool has_own_queries(const struct sql_session *session)
+{
+    const struct sql_stored_queries *queries = &sql_catalog_image(session->catalog)->queries;
+
+    return queries->n > 0 && queries->v[queries->n - 1].is_private;
+}
+
+static bool run_nothing(struct sql_run *r)
+{
+    return true;
+}
+
+static bool run_query(struct sql_run *r)
+{
+    const struct sql_select *select = r->statement->query;
+    const struct sql_runner runner = runner_of(r->session, r->output);
+    const struct sql_once once = sql_once_of(r);
+
+    if (!select->emit)
+        return sql_once_run(&once, select, r->e);
+    if (has_own_queries(r->session))
+        return sql_fail_at(r->e, select->place,
+                           "the persistent queries of a file start after its last statement, so run this "
+                           "query in another process");
+    r->resolver.needs_no_sample =
+        select->from.n == 1 && select->from.v[0].kind == SQL_FROM_RECORDS && !sql_select_needs_sample(select);
+    return sql_push_run(&runner, select, &r->resolver, &r->settings, r->e);
+}
+
+static bool run_assignment(struct sql_run *r)
+{
+    const struct sql_statement *s = r->statement;
+    const char *name = s->name.written ? s->name.written : s->name.text;
+    struct sql_session *session = r->session;
+    const bool ok = s->kind == SQL_STATEMENT_SET
+                        ? sql_settings_put(session->heap, &session->settings, name, s->value, r->e)
+                        : sql_variables_put(session->heap, &session->variables, name, s->value, r->e);
+
+    return ok || sql_fail_at_name(r, "%s", r->e->message);
+}
+
+static bool refuse_script(struct sql_run *r)
+{
+    return sql_fail_at(r->e, r->statement->text,
+                       "only the command `weir sql` reads files; send the statements themselves");
+}
+
+static bool (*const handlers[SQL_STATEMENT_KINDS])(struct sql_run *r) = {
+    [SQL_STATEMENT_NONE] = run_nothing,
+    [SQL_STATEMENT_QUERY] = run_query,
+    [SQL_STATEMENT_CREATE] = sql_run_create,
+    [SQL_STATEMENT_CREATE_AS] = sql_run_create_as,
+    [SQL_STATEMENT_ALTER] = sql_run_alter,
+    [SQL_STATEMENT_DROP] = sql_run_drop,
+    [SQL_STATEMENT_CREATE_TYPE] = sql_run_create_type,
+    [SQL_STATEMENT_DROP_TYPE] = sql_run_drop_type,
+    [SQL_STATEMENT_INSERT_VALUES] = sql_run_insert_values,
+    [SQL_STATEMENT_INSERT_QUERY] = sql_run_insert_query,
+    [SQL_STATEMENT_SHOW] = sql_run_show,
+    [SQL_STATEMENT_DESCRIBE] = sql_run_describe,
+    [SQL_STATEMENT_DESCRIBE_FUNCTION] = sql_run_describe_function,
+    [SQL_STATEMENT_EXPLAIN] = sql_run_explain,
+    [SQL_STATEMENT_PRINT] = sql_run_print,
+    [SQL_STATEMENT_PAUSE] = sql_run_control,
+    [SQL_STATEMENT_RESUME] = sql_run_control,
+    [SQL_STATEMENT_TERMINATE] = sql_run_control,
+    [SQL_STATEMENT_SET] = run_assignment,
+    [SQL_STATEMENT_DEFINE] = run_assignment,
+    [SQL_STATEMENT_RUN_SCRIPT] = refuse_script,
+};
+
+/* A statement that can be parsed without the types of CREATE TYPE costs no request. */
+const struct sql_statement *sql_engine_parse(struct sql_engine *engine, struct arena *a, struct slice text,
+                                             struct sql_error *e)
+{
+    struct sql_session *session = &engine->session;
+    const char *substitutes = properties_get(&session->settings, "ksql.variable.substitution.enable");
+    const struct slice plain = substitutes && strcmp(substitutes, "false") == 0
+                                   ? text
+                                   : sql_substitute(a, text, &session->variables);
+    const struct sql_statement *s;
+    struct sql_error failure;
+
+    if (text.p && !plain.p) {
+        sql_fail_at(e, text, "with its variables, this statement is too long");
+        return NULL;
+    }
+    if ((s = sql_parse(a, plain, NULL, e)))
+        return s;
+    if (!sql_session_refresh(session, &failure)) {
+        sql_fail_at(e, e->place, "%s\nThe types of CREATE TYPE are unknown: %s", e->message, failure.message);
+        e->interrupted = failure.interrupted;
+        return NULL;
+    }
+
+    const struct sql_fields types = sql_types_in(session, a, plain);
+
+    return types.n > 0 ? sql_parse(a, plain, &types, e) : NULL;
+}
+
+/* The caller has set the run's arena, statement, output, outcome and error. */
+static bool execute(struct sql_session *session, struct sql_run *r)
+{
+    struct sql_run fresh = *r;
+    int attempts = 0;
+    bool ok;
+
+    if (sql_cluster_is_interrupted(session->cluster)) /* a quick statement wouldn't notice it */
+        return sql_fail_interrupted(r->e);
+    fresh.session = session;
+    fresh.cluster = session->cluster;
+    fresh.resolver.resolve = sql_resolve;
+    for (int i = 0; i < session->settings.n; i++)
+        *vector_add(r->arena, &fresh.settings) = session->settings.v[i];
+    if (!properties_get(&fresh.settings, SQL_OFFSET_RESET))
+        *vector_add(r->arena, &fresh.settings) = (struct property){
+            .name = SQL_OFFSET_RESET,
+            .value = session->options.is_server && !session->options.is_headless ? "latest" : "earliest"};
+    do {
+        *r = fresh;
+        *r->outcome = (struct sql_outcome){0};
+        ok = handlers[r->statement->kind](r);
+    } while (!ok && r->must_retry && ++attempts < ATTEMPTS_MAX);
+    r->outcome->version = sql_catalog_image(session->catalog)->version;
+    if (ok)
+        *r->e = (struct sql_error){0};
+    return ok;
+}
+
+bool sql_engine_execute(struct sql_engine *engine, struct arena *a, const struct sql_statement *statement,
+                        struct sql_output *output, struct sql_outcome *outcome, struct sql_error *e)
+{
+    return execute(
+        &engine->session,
+        &(struct sql_run){.arena = a, .statement = statement, .output = output, .outcome = outcome, .e = e});
+}
+
+/* ---- a text of statements ---- */
+
+static bool is_inside(struct slice place, struct slice text)
+{
+    return (uintptr_t)place.p - (uintptr_t)text.p <= text.len;
+}
+
+/* For a statement that an interruption has ended, or kept from running. s NULL: it is invalid. */
+static void note_unfinished(struct sql_engine *engine, const struct sql_statement *s)
+{
+    const bool is_headless = engine->session.options.is_headless;
+    const enum sql_statement_kind kind = s ? s->kind : SQL_STATEMENT_KINDS;
+
+    if (kind == SQL_STATEMENT_PRINT || (kind == SQL_STATEMENT_QUERY && s->query->emit) ||
+        (is_headless &&
+         (kind == SQL_STATEMENT_CREATE_AS || (kind == SQL_STATEMENT_INSERT_QUERY && s->query->emit))))
+        engine->last.has_endless_query = true;
+    else if (kind != SQL_STATEMENT_SET && kind != SQL_STATEMENT_DEFINE &&
+             !(is_headless && (kind == SQL_STATEMENT_CREATE || kind == SQL_STATEMENT_CREATE_TYPE ||
+                               kind == SQL_STATEMENT_DROP)))
+        engine->last.has_undone_work = true;
+}
+
+static bool run_text(struct sql_engine *engine, struct slice text, struct sql_output *output,
+                     struct sql_error *e);
+
+static bool run_script(struct sql_engine *engine, const struct sql_run *r)
+{
+    const char *path = r->statement->value;
+    struct slice text;
+    int line = 1;
+
+    if (engine->last.script_depth == SCRIPT_DEPTH_MAX)
+        return sql_fail_at(r->e, r->statement->text, "scripts are nested more than %d deep",
+                           SCRIPT_DEPTH_MAX);
+    if (!engine->session.options.read_script(r->arena, path, &text, r->e))
+        return false;
+    engine->last.script_depth++;
+    const bool ok = run_text(engine, text, r->output, r->e);
+    engine->last.script_depth--;
+    if (ok || !r->e->place.p)
+        return ok;
+    for (const uint8_t *p = text.p; p < r->e->place.p; p++)
+        line += *p == '\n';
+    return sql_fail_at(r->e, r->statement->text, "%s:%d: %s", path, line, r->e->message);
+}
+
+static bool run_statement(struct sql_engine *engine, struct arena *a, struct slice text,
+                          struct sql_output *output, struct sql_error *e)
+{
+    const struct sql_statement *s = sql_engine_parse(engine, a, text, e);
+    struct sql_outcome outcome;
+    struct sql_run r = {.arena = a, .statement = s, .output = output, .outcome = &outcome, .e = e};
+
+    if (s && s->kind == SQL_STATEMENT_RUN_SCRIPT && engine->session.options.read_script)
+        return run_script(engine, &r);
+    if (!s || !execute(&engine->session, &r) || !sql_present(&r)) {
+        note_unfinished(engine, s);
+        return false;
+    }
+    if (!engine->session.is_private &&
+        (outcome.query_id || outcome.queries.n > 0 || s->kind == SQL_STATEMENT_RESUME) &&
+        engine->session.options.on_query)
+        engine->session.options.on_query(engine->session.options.user, output);
+    return true;
+}
+
+static bool run_text(struct sql_engine *engine, struct slice text, struct sql_output *output,
+                     struct sql_error *e)
+{
+    struct sql_error ignored;
+    struct arena arena;
+    bool ok = true;
+
+    arena_init(&arena, engine->session.heap, SIZE_MAX);
+    for (struct slice next, rest = text; (ok || e->interrupted) && (next = sql_take_statement(&rest)).p;
+         arena_reset(&arena)) {
+        if (!ok)
+            note_unfinished(engine, sql_engine_parse(engine, &arena, next, &ignored));
+        else if (!(ok = run_statement(engine, &arena, next, output, e)) && e->place.p &&
+                 !is_inside(e->place, text))
+            e->place = next;
+    }
+    arena_drop(&arena);
+    return ok;
+}
+
+/* Runs the queries of a headless engine if all statements have succeeded, and forgets them in any case. */
+static bool finish_own_queries(struct sql_session *session, bool ok, struct sql_output *output,
+                               struct sql_error *e)
+{
+    const struct sql_stored_queries *queries = &sql_catalog_image(session->catalog)->queries;
+    const struct sql_runner runner = runner_of(session, output);
+    VECTOR(const struct sql_definition *) own = {0};
+    struct sql_edits removals = {0};
+    struct sql_error ignored;
+
+    for (int i = 0; i < queries->n; i++)
+        if (queries->v[i].is_private) {
+            *vector_add(session->heap, &own) = queries->v[i].definition;
+            *vector_add(session->heap, &removals) =
+                (struct sql_edit){.kind = SQL_EDIT_QUERY, .name = queries->v[i].definition->id};
+        }
+    if (ok && !(ok = sql_tasks_run(&runner, own.v, own.n, e)))
+        e->place = SLICE_NULL;
+    sql_catalog_commit_privately(session->catalog, &removals, &ignored);
+    vector_drop(session->heap, &own);
+    vector_drop(session->heap, &removals);
+    return ok;
+}
+
+bool sql_engine_run(struct sql_engine *engine, struct slice text, struct sql_output *output,
+                    struct sql_error *e)
+{
+    engine->last = (struct last_run){0};
+
+    bool ok = run_text(engine, text, output, e);
+
+    if (has_own_queries(&engine->session) && !engine->session.options.is_server) {
+        engine->last.has_endless_query = true;
+        ok = finish_own_queries(&engine->session, ok, output, e);
+    }
+    engine->last.was_interrupted = !ok && e->interrupted;
+    return ok;
+}
+
+bool sql_engine_stopped_normally(const struct sql_engine *engine)
+{
+    return engine->last.was_interrupted && engine->last.has_endless_query && !engine->last.has_undone_work;
+}
+
+const char *sql_engine_export(struct sql_engine *engine, struct arena *a, struct slice text,
+                              struct sql_output *output, struct sql_error *e)
+{
+    struct slice last = text;
+    struct sql_outcome outcome;
+
+    for (struct slice next, rest = text; (next = sql_take_statement(&rest)).p;)
+        last = next;
+    if (!run_text(engine, slice_of(text.p, (size_t)(last.p - text.p)), output, e))
+        return NULL;
+
+    const struct sql_statement *s = sql_engine_parse(engine, a, last, e);
+    const struct sql_statement explain = {.kind = SQL_STATEMENT_EXPLAIN, .text = last, .explained = s};
+
+    if (s &&
+        sql_engine_execute(engine, a, s->kind == SQL_STATEMENT_EXPLAIN ? s : &explain, output, &outcome, e))
+        return outcome.explanation.steps;
+    if (e->place.p && !is_inside(e->place, text))
+        e->place = last;
+    return NULL;
+}

@@ -1,0 +1,285 @@
+/* Comparisons, IN, logic and CASE.
+ * As in ksqlDB, a comparison with NULL or NaN is false, so its NOT is true. NOT, AND and OR take a NULL as unknown. */
+#include "base/text/text.h"
+#include "sql/expression/compiled.h"
+#include "sql/types/calendar.h"
+#include <math.h>
+#include <stdlib.h>
+
+enum { UNORDERED = 0, LESS = 1, EQUAL = 2, GREATER = 4 };
+
+static bool give_boolean(struct sql_value *out, bool is_true)
+{
+    return sql_give(out, SQL_INTEGER_VALUE(SQL_BOOLEAN, is_true));
+}
+
+static bool set_boolean(struct sql_expression *x, sql_evaluator *evaluate)
+{
+    x->type = sql_type_of(SQL_BOOLEAN);
+    x->evaluate = evaluate;
+    return true;
+}
+
+static int relate(const struct sql_value *x, const struct sql_value *y)
+{
+    if (x->kind == SQL_NULL || y->kind == SQL_NULL ||
+        (x->kind == SQL_DOUBLE && isunordered(x->real, y->real)))
+        return UNORDERED;
+
+    const int order = sql_value_compare(x, y);
+
+    return order < 0 ? LESS : order > 0 ? GREATER : EQUAL;
+}
+
+/* ---- the type in which operands are compared ---- */
+
+static bool is_calendar(enum sql_kind kind)
+{
+    return kind >= SQL_DATE && kind <= SQL_TIMESTAMP;
+}
+
+/* All operands are, except the results of a CASE. */
+static bool is_compared(const struct sql_expression *x, int i)
+{
+    return x->kind != SQL_NODE_CASE_OF || i == 0 || (i % 2 == 1 && i < x->n_operands - 1);
+}
+
+/* Beside ROWTIME and its kin, a point in time stands for its milliseconds. */
+static bool convert_times(struct sql_compiler *c, const struct sql_node *node, struct sql_expression *x)
+{
+    bool has_time = false;
+
+    for (int i = 0; i < x->n_operands; i++)
+        has_time |= is_compared(x, i) && x->operands[i]->type->kind == SQL_BIGINT &&
+                    sql_node_is_time(c->scope, node->operands.v[i]);
+    for (int i = 0; has_time && i < x->n_operands; i++) {
+        const enum sql_kind kind = x->operands[i]->type->kind;
+
+        if (!is_compared(x, i) || (kind != SQL_STRING && kind != SQL_DATE && kind != SQL_TIMESTAMP))
+            continue;
+        if (!sql_convert(c, &x->operands[i], sql_type_of(SQL_TIMESTAMP)) ||
+            !sql_convert(c, &x->operands[i], sql_type_of(SQL_BIGINT)))
+            return false;
+    }
+    return true;
+}
+
+/* Texts of times sort wrongly if their separators or offsets differ. A declared STRING is only text, as in ksqlDB. */
+static bool orders_texts_of_times(const struct sql_expression *x)
+{
+    bool has_sampled = false, has_constant = false;
+
+    if (x->kind != SQL_NODE_BETWEEN && (x->kind < SQL_NODE_LESS || x->kind > SQL_NODE_GREATER_EQUAL))
+        return false;
+    for (int i = 0; i < x->n_operands; i++) {
+        const struct sql_expression *operand = x->operands[i];
+
+        if (operand->is_constant && operand->value->kind == SQL_STRING) {
+            if (!sql_timestamp_parse(slice_trim(operand->value->bytes), &(int64_t){0}))
+                return false;
+            has_constant = true;
+        }
+        has_sampled |= operand->type->holds_times;
+    }
+    return has_sampled && has_constant;
+}
+
+/* As a DATE, the string would lose its time of day. */
+static const struct sql_type *type_beside_string(const struct sql_type *calendar)
+{
+    return calendar->kind == SQL_DATE ? sql_type_of(SQL_TIMESTAMP) : calendar;
+}
+
+static const struct sql_type *widen_for_comparison(struct sql_compiler *c, const struct sql_type *type,
+                                                   const struct sql_expression *x, bool adapts_literals)
+{
+    if (type->kind == SQL_STRING && is_calendar(x->type->kind))
+        return type_beside_string(x->type);
+    if (is_calendar(type->kind) && x->type->kind == SQL_STRING)
+        return type_beside_string(type);
+    return adapts_literals && !x->is_conversion ? sql_widen(c, type, x) : sql_unite(c, type, x->type);
+}
+
+static bool make_comparable(struct sql_compiler *c, const struct sql_node *node, struct sql_expression *x)
+{
+    const struct sql_type *type = sql_type_of(orders_texts_of_times(x) ? SQL_TIMESTAMP : SQL_NULL), *wider;
+
+    if (!convert_times(c, node, x))
+        return false;
+    for (int i = 0; i < x->n_operands; i++, type = wider) {
+        wider =
+            is_compared(x, i) ? widen_for_comparison(c, type, x->operands[i], x->kind == SQL_NODE_IN) : type;
+        if (!wider)
+            return sql_fail_mixed(c, type, x->operands[i]);
+    }
+    for (int i = 0; i < x->n_operands; i++) {
+        const bool compares_as_it_is = type->kind <= SQL_DECIMAL && x->operands[i]->type->kind <= SQL_DECIMAL;
+
+        if (is_compared(x, i) && !compares_as_it_is && !sql_convert(c, &x->operands[i], type))
+            return false;
+    }
+    return true;
+}
+
+/* ---- comparisons ---- */
+
+static bool evaluate_comparison(const struct sql_expression *x, struct sql_evaluation *run,
+                                struct sql_value *out)
+{
+    static const uint8_t accepted[] = {
+        [SQL_NODE_EQUAL] = EQUAL,     [SQL_NODE_NOT_EQUAL] = LESS | GREATER,
+        [SQL_NODE_LESS] = LESS,       [SQL_NODE_LESS_EQUAL] = LESS | EQUAL,
+        [SQL_NODE_GREATER] = GREATER, [SQL_NODE_GREATER_EQUAL] = GREATER | EQUAL,
+    };
+    const struct sql_value *v = x->values;
+
+    if (!sql_compute_operands(x, run))
+        return false;
+    if (x->kind == SQL_NODE_DISTINCT)
+        return give_boolean(out, sql_value_compare(&v[0], &v[1]) != 0);
+    if (x->kind == SQL_NODE_BETWEEN)
+        return give_boolean(out, (relate(&v[0], &v[1]) & (GREATER | EQUAL)) &&
+                                     (relate(&v[0], &v[2]) & (LESS | EQUAL)));
+    return give_boolean(out, relate(&v[0], &v[1]) & accepted[x->kind]);
+}
+
+bool sql_rule_comparison(struct sql_compiler *c, const struct sql_node *node, struct sql_expression *x)
+{
+    for (int i = 0; x->kind != SQL_NODE_DISTINCT && i < x->n_operands; i++) {
+        const enum sql_kind kind = x->operands[i]->type->kind;
+
+        if (node->operands.v[i]->kind == SQL_NODE_NULL)
+            return sql_fail_at(c->e, x->place,
+                               "a comparison with NULL is never true; use IS NULL or IS NOT NULL");
+        if (kind >= SQL_ARRAY && x->kind != SQL_NODE_EQUAL && x->kind != SQL_NODE_NOT_EQUAL)
+            return sql_fail_at(c->e, x->operands[i]->place, "%s can only be compared by = and <>",
+                               sql_kind_name(kind));
+    }
+    return make_comparable(c, node, x) && set_boolean(x, evaluate_comparison);
+}
+
+static int compare_values(const void *x, const void *y)
+{
+    return sql_value_compare(x, y);
+}
+
+static bool evaluate_in_sorted(const struct sql_expression *x, struct sql_evaluation *run,
+                               struct sql_value *out)
+{
+    const struct sql_value *v = x->values;
+
+    return sql_compute_operand(x, run, 0) &&
+           give_boolean(out, v->kind != SQL_NULL &&
+                                 bsearch(v, v + 1, (size_t)x->n_operands - 1, sizeof(*v), compare_values));
+}
+
+static bool evaluate_in(const struct sql_expression *x, struct sql_evaluation *run, struct sql_value *out)
+{
+    for (int i = 0; i < x->n_operands; i++) {
+        if (!sql_compute_operand(x, run, i))
+            return false;
+        if (i > 0 && relate(&x->values[0], &x->values[i]) == EQUAL)
+            return give_boolean(out, true);
+    }
+    return give_boolean(out, false);
+}
+
+bool sql_rule_in(struct sql_compiler *c, const struct sql_node *node, struct sql_expression *x)
+{
+    if (!make_comparable(c, node, x))
+        return false;
+    for (int i = 1; i < x->n_operands; i++) {
+        if (!x->operands[i]->is_constant)
+            return set_boolean(x, evaluate_in);
+        x->values[i] = *x->operands[i]->value;
+    }
+    qsort(x->values + 1, (size_t)x->n_operands - 1, sizeof(*x->values), compare_values);
+    return set_boolean(x, evaluate_in_sorted);
+}
+
+static bool evaluate_is_null(const struct sql_expression *x, struct sql_evaluation *run,
+                             struct sql_value *out)
+{
+    return sql_compute(x->operands[0], run, out) && give_boolean(out, out->kind == SQL_NULL);
+}
+
+bool sql_rule_is_null(struct sql_compiler *c, const struct sql_node *node, struct sql_expression *x)
+{
+    return set_boolean(x, evaluate_is_null);
+}
+
+/* ---- logic ---- */
+
+static bool evaluate_not(const struct sql_expression *x, struct sql_evaluation *run, struct sql_value *out)
+{
+    return sql_compute(x->operands[0], run, out) &&
+           (out->kind == SQL_NULL || give_boolean(out, !out->integer));
+}
+
+/* It stops at the first operand that decides. */
+static bool evaluate_and_or(const struct sql_expression *x, struct sql_evaluation *run, struct sql_value *out)
+{
+    bool is_known = true;
+
+    for (int i = 0; i < x->n_operands; i++) {
+        if (!sql_compute(x->operands[i], run, out))
+            return false;
+        if (out->kind == SQL_NULL)
+            is_known = false;
+        else if (out->integer == (x->kind == SQL_NODE_OR))
+            return true;
+    }
+    return is_known || sql_give(out, SQL_NULL_VALUE);
+}
+
+bool sql_rule_logic(struct sql_compiler *c, const struct sql_node *node, struct sql_expression *x)
+{
+    for (int i = 0; i < x->n_operands; i++)
+        if (!sql_require(c, &x->operands[i], SQL_BOOLEAN))
+            return false;
+    return set_boolean(x, x->kind == SQL_NODE_NOT ? evaluate_not : evaluate_and_or);
+}
+
+/* ---- CASE ---- */
+
+static bool evaluate_case(const struct sql_expression *x, struct sql_evaluation *run, struct sql_value *out)
+{
+    static const struct sql_value yes = {.kind = SQL_BOOLEAN, .integer = true};
+    const bool has_value = x->kind == SQL_NODE_CASE_OF;
+    int i = has_value;
+
+    if (has_value && !sql_compute_operand(x, run, 0))
+        return false;
+    for (; i + 1 < x->n_operands; i += 2) {
+        if (!sql_compute_operand(x, run, i))
+            return false;
+        if (relate(has_value ? &x->values[0] : &yes, &x->values[i]) == EQUAL)
+            return sql_compute(x->operands[i + 1], run, out);
+    }
+    return i < x->n_operands ? sql_compute(x->operands[i], run, out) : sql_give(out, SQL_NULL_VALUE);
+}
+
+static bool is_result(const struct sql_expression *x, int i)
+{
+    return x->kind == SQL_NODE_CASE_OF ? !is_compared(x, i) : i % 2 == 1 || i == x->n_operands - 1;
+}
+
+bool sql_rule_case(struct sql_compiler *c, const struct sql_node *node, struct sql_expression *x)
+{
+    const struct sql_type *wider;
+
+    x->evaluate = evaluate_case;
+    x->type = sql_type_of(SQL_NULL);
+    for (int i = 0; i < x->n_operands; i++, x->type = wider) {
+        wider = is_result(x, i) ? sql_unite(c, x->type, x->operands[i]->type) : x->type;
+        if (!wider)
+            return sql_fail_mixed(c, x->type, x->operands[i]);
+    }
+    for (int i = 0; i < x->n_operands; i++) {
+        if (is_result(x, i) && !sql_convert(c, &x->operands[i], x->type))
+            return false;
+        if (!is_result(x, i) && x->kind == SQL_NODE_CASE && !sql_require(c, &x->operands[i], SQL_BOOLEAN))
+            return false;
+    }
+    return x->kind == SQL_NODE_CASE || make_comparable(c, node, x);
+}

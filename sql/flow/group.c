@@ -1,0 +1,474 @@
+/* GROUP BY, windows and HAVING. An aggregate that has no room for a row leaves it out and says so; the others still take it.
+ *
+ * A stored group has a byte that says whether the result has its row, its newest timestamp, and for each aggregate the length of its state
+ * and that state. */
+#include "base/containers/list.h"
+#include "sql/flow/operators.h"
+#include <sys/param.h>
+
+/* A state that is large leaves some room to the others, such as those of MAX and COUNT_DISTINCT. */
+enum { LARGE_STATE_BYTES = 20 * 1000, LARGE_GROUP_BYTES_MAX = SQL_STATE_BYTES_MAX - 5 * LARGE_STATE_BYTES };
+enum { COMBINED_MS = 100 }; /* the time between two commits of a query that has caught up */
+
+struct group {
+    bool is_shown;
+    int64_t timestamp;
+    struct slice states; /* empty: the group is new */
+};
+
+static inline struct group read_group(struct sql_flow *f, struct slice stored)
+{
+    struct group g = {.timestamp = INT64_MIN};
+
+    if (stored.len) {
+        g.is_shown = stored.p[0];
+        g.states = slice_of(stored.p + 1, stored.len - 1);
+        g.timestamp = sql_state_take_number(&f->state, &g.states);
+    }
+    return g;
+}
+
+static inline struct slice take_state(struct sql_flow *f, struct group *g)
+{
+    if (!g->states.len)
+        return SLICE_NULL;
+    return sql_state_take(&f->state, &g->states, sql_state_take_number(&f->state, &g->states));
+}
+
+static bool is_final(const struct sql_flow *f)
+{
+    return f->plan->select->emit == SQL_EMIT_FINAL;
+}
+
+/* ---- results ---- */
+
+static struct sql_change read_key(struct sql_flow *f, struct slice key)
+{
+    const struct sql_steps *s = f->steps;
+    struct sql_change c = {.values = f->group_row};
+
+    sql_state_take(&f->state, &key, SQL_PREFIX_BYTES);
+    if (s->window.kind == SQL_WINDOW_TUMBLING || s->window.kind == SQL_WINDOW_HOPPING) {
+        c.window_start = sql_state_take_time(&f->state, &key);
+        c.window_end = c.window_start + s->window.size_ms;
+    }
+    for (int i = 0; i < s->group_by.n; i++)
+        f->group_row[SQL_GROUP_TERMS + i] =
+            sql_state_take_value(&f->state, &key, sql_expression_type(s->group_by.v[i].value));
+    if (s->window.kind == SQL_WINDOW_SESSION) {
+        c.window_end = sql_state_take_time(&f->state, &key);
+        c.window_start = sql_state_take_time(&f->state, &key);
+    }
+    f->group_row[SQL_GROUP_START] = SQL_INTEGER_VALUE(SQL_BIGINT, c.window_start);
+    f->group_row[SQL_GROUP_END] = SQL_INTEGER_VALUE(SQL_BIGINT, c.window_end);
+    return c;
+}
+
+/* Emits the group's row, or its tombstone if the result must lose it. Returns whether the result has it now. */
+static bool emit_group(struct sql_flow *f, struct slice key, struct slice stored, bool is_removed)
+{
+    struct arena outer = f->context->scratch; /* one row or flush may emit any number of groups */
+    struct group g = read_group(f, stored);
+    struct sql_error why;
+
+    f->context->scratch = f->group_scratch;
+    struct sql_change c = read_key(f, key);
+    for (int i = 0; i < f->steps->aggregates.n && !is_removed; i++) {
+        const struct sql_planned_call *call = &f->steps->aggregates.v[i];
+        if (!sql_aggregate_result(&call->compiled->call, take_state(f, &g), &f->group_row[call->slot],
+                                  &why)) {
+            f->group_row[call->slot] = SQL_NULL_VALUE;
+            f->output->problem(f->output, &why);
+        }
+    }
+    c.timestamp = g.timestamp;
+    c.group = key;
+    c.is_tombstone = is_removed || !sql_flow_holds(f, f->steps->having, c.values);
+    if (!c.is_tombstone || g.is_shown)
+        sql_flow_emit(f, &c);
+    arena_reset(&f->context->scratch);
+    f->group_scratch = f->context->scratch;
+    f->context->scratch = outer;
+    return !c.is_tombstone;
+}
+
+static void emit_entry(struct sql_state *s, struct sql_entry *entry)
+{
+    entry->value[0] =
+        emit_group(container_of(s, struct sql_flow, state), slice_of(entry->key, entry->key_len),
+                   slice_of(entry->value, entry->len), false);
+}
+
+static void announce(struct sql_flow *f, struct sql_entry *entry)
+{
+    if (is_final(f))
+        return;
+    if (f->output->wants_every_change)
+        emit_entry(&f->state, entry);
+    else
+        sql_state_defer(&f->state, entry);
+}
+
+/* History must give the versions that a live query would have written, because a stream may be joined with them. All groups are emitted
+ * together, which keeps their topic in the order of time. */
+static void limit_combining(struct sql_flow *f, int64_t timestamp)
+{
+    f->pending_from_ms = MIN(f->pending_from_ms, timestamp);
+    f->pending_to_ms = MAX(f->pending_to_ms, timestamp);
+    if (f->state.pending.n == 0 || (uint64_t)f->pending_to_ms - (uint64_t)f->pending_from_ms >= COMBINED_MS) {
+        sql_state_release(&f->state);
+        f->pending_from_ms = f->pending_to_ms = timestamp;
+    }
+}
+
+/* ---- changing a group ---- */
+
+struct update {
+    enum { ADD, RETRACT, MERGE } kind;
+    int64_t timestamp;
+    const struct sql_value *arguments; /* of all aggregates */
+    struct group later;                /* MERGE */
+    struct slice refusals;             /* RETRACT: as they were when the row was added */
+};
+
+static bool take_refusal(struct sql_flow *f, struct slice *refusals, int aggregate)
+{
+    struct slice rest = *refusals;
+
+    if (!rest.len || sql_state_take_number(&f->state, &rest) != aggregate)
+        return false;
+    *refusals = rest;
+    return true;
+}
+
+/* Puts the changed state into f->aggregate, or reports why it can't change. The rest of the group has `other_bytes`. */
+static bool change_state(struct sql_flow *f, const struct sql_call *call, struct slice state,
+                         size_t other_bytes, struct update *u)
+{
+    struct bytes *changed = &f->aggregate;
+    struct sql_error why;
+
+    changed->len = 0;
+    bytes_add(changed, state.p, state.len);
+    bool ok = u->kind == ADD       ? sql_aggregate_add(call, changed, u->arguments, f->sequence, &why)
+              : u->kind == RETRACT ? sql_aggregate_retract(call, changed, u->arguments, &why)
+                                   : sql_aggregate_merge(call, changed, take_state(f, &u->later), &why);
+    size_t max = changed->len > LARGE_STATE_BYTES ? LARGE_GROUP_BYTES_MAX : SQL_STATE_BYTES_MAX;
+    if (ok && changed->len > state.len && other_bytes + changed->len > max)
+        ok = sql_fail_at(&why, call->place,
+                         "%s leaves values out, because their group would take more than %zu bytes",
+                         call->function->name, max);
+    if (!ok)
+        f->output->problem(f->output, &why);
+    return ok;
+}
+
+/* Puts the changed group into f->value and sets f->refusals, or reports why it can't change. It uses up `u`. */
+static bool compute(struct sql_flow *f, struct slice stored, struct update *u)
+{
+    struct group g = read_group(f, stored);
+
+    f->value.len = f->refusals.len = 0;
+    *bytes_more(&f->value, 1) = g.is_shown;
+    sql_number_add(&f->value, MAX(g.timestamp, u->timestamp));
+    for (int i = 0; i < f->steps->aggregates.n; i++) {
+        const struct sql_call *call = &f->steps->aggregates.v[i].compiled->call;
+        struct slice state = take_state(f, &g);
+        size_t other_bytes = f->key.len + f->value.len + SQL_NUMBER_BYTES + g.states.len;
+        if (!take_refusal(f, &u->refusals, i)) {
+            if (change_state(f, call, state, other_bytes, u))
+                state = bytes_slice(&f->aggregate);
+            else if (u->kind == RETRACT)
+                return false;
+            else
+                sql_number_add(&f->refusals, i);
+        }
+        sql_number_add(&f->value, state.len);
+        bytes_add(&f->value, state.p, state.len);
+        if (u->kind != MERGE)
+            u->arguments += call->n_arguments;
+    }
+    return sql_flow_check_size(f, f->key.len + f->value.len);
+}
+
+static bool update_group(struct sql_flow *f, struct sql_entry *entry, struct update *u)
+{
+    if (!compute(f, slice_of(entry->value, entry->len), u))
+        return false;
+    sql_state_set(&f->state, entry, bytes_slice(&f->value));
+    return true;
+}
+
+/* Adds the evaluated row to the group of f->key. */
+static bool add_row(struct sql_flow *f, int64_t timestamp)
+{
+    struct sql_entry *entry = sql_state_get(&f->state, bytes_slice(&f->key));
+    struct update u = {.kind = ADD, .timestamp = timestamp, .arguments = f->arguments};
+
+    if (!update_group(f, entry, &u))
+        return false;
+    announce(f, entry);
+    return true;
+}
+
+static void begin_group_key(struct sql_flow *f, struct slice terms)
+{
+    sql_key_begin(&f->key, SQL_SPACE_GROUP, 0);
+    bytes_add(&f->key, terms.p, terms.len);
+}
+
+/* Sets f->terms and f->arguments. False: the row belongs to no group. */
+static bool evaluate_row(struct sql_flow *f, const struct sql_value *row)
+{
+    const struct sql_steps *s = f->steps;
+    struct sql_value term, *argument = f->arguments;
+
+    f->terms.len = 0;
+    for (int i = 0; i < s->group_by.n; i++) {
+        if (!sql_flow_evaluate(f, s->group_by.v[i].value, row, &term))
+            return false;
+        if (term.kind == SQL_NULL) {
+            sql_flow_report(f, s->group_by.v[i].node->place,
+                            "the row is left out, because a term of GROUP BY is NULL");
+            return false;
+        }
+        sql_value_pack(&f->terms, &term);
+        if (!sql_flow_check_size(f, f->terms.len))
+            return false;
+    }
+    for (int i = 0; i < s->aggregates.n; i++)
+        for (int k = 0; k < s->aggregates.v[i].compiled->call.n_arguments; k++)
+            sql_flow_evaluate(f, s->aggregates.v[i].compiled->arguments[k], row, argument++);
+    f->sequence++;
+    return true;
+}
+
+/* ---- tables ---- */
+
+/* A contribution has the length of its terms, these, the arguments, and the refusals, which are added later. Null: it is too large. */
+static struct slice pack_contribution(struct sql_flow *f, struct slice key)
+{
+    f->value.len = 0;
+    sql_number_add(&f->value, f->terms.len);
+    bytes_add(&f->value, f->terms.p, f->terms.len);
+    for (int i = 0; i < f->steps->n_arguments && f->value.len <= SQL_STATE_BYTES_MAX; i++)
+        sql_value_pack(&f->value, &f->arguments[i]);
+    return sql_flow_check_size(f, key.len + f->value.len + (size_t)f->steps->aggregates.n * SQL_NUMBER_BYTES)
+               ? arena_copy(&f->context->scratch, bytes_slice(&f->value))
+               : SLICE_NULL;
+}
+
+static bool retract_row(struct sql_flow *f, struct sql_entry *entry, struct slice packed, int64_t timestamp)
+{
+    struct sql_value *arguments =
+        arena_alloc(&f->context->scratch, f->steps->n_arguments * sizeof *arguments);
+
+    for (int i = 0, n = 0; i < f->steps->aggregates.n; i++) {
+        const struct sql_call *call = &f->steps->aggregates.v[i].compiled->call;
+        for (int k = 0; k < call->n_arguments; k++)
+            arguments[n++] = sql_state_take_value(&f->state, &packed, call->arguments[k].type);
+    }
+    return update_group(
+        f, entry,
+        &(struct update){
+            .kind = RETRACT, .timestamp = timestamp, .arguments = arguments, .refusals = packed});
+}
+
+static void replace_row(struct sql_flow *f, const struct sql_change *c)
+{
+    sql_key_begin(&f->key, SQL_SPACE_CONTRIBUTION, 0);
+    sql_flow_pack_slots(&f->key, &f->steps->input_key, c->values);
+    sql_flow_pack_window(f, &f->key, c);
+    struct slice key = arena_copy(&f->context->scratch, bytes_slice(&f->key));
+    struct slice old = sql_state_copy(&f->state, key);
+    struct slice added =
+        !c->is_tombstone && evaluate_row(f, c->values) ? pack_contribution(f, key) : SLICE_NULL;
+    bool was_counted = old.len > 0, is_counted = false;
+    bool stays = false; /* in its group, which then changes only once */
+
+    if (was_counted) {
+        struct slice terms = sql_state_take(&f->state, &old, sql_state_take_number(&f->state, &old));
+        struct update add = {.kind = ADD, .timestamp = c->timestamp, .arguments = f->arguments};
+        begin_group_key(f, terms);
+        struct sql_entry *entry = sql_state_get(&f->state, bytes_slice(&f->key));
+        if (!retract_row(f, entry, old, c->timestamp))
+            return; /* the old row still counts */
+        stays = added.len && slice_eq(terms, bytes_slice(&f->terms));
+        is_counted = stays && update_group(f, entry, &add);
+        announce(f, entry);
+    }
+    if (added.len && !stays) {
+        begin_group_key(f, bytes_slice(&f->terms));
+        is_counted = add_row(f, c->timestamp);
+    }
+    f->value.len = 0;
+    if (is_counted) {
+        bytes_add(&f->value, added.p, added.len);
+        bytes_add(&f->value, f->refusals.p, f->refusals.len);
+    }
+    if (was_counted || is_counted)
+        sql_state_put(&f->state, key, bytes_slice(&f->value));
+}
+
+/* ---- windows ---- */
+
+static void add_to_windows(struct sql_flow *f, int64_t timestamp, int64_t stream_time)
+{
+    const struct sql_window *w = &f->steps->window;
+    int64_t first = MAX(timestamp - w->size_ms + w->advance_ms, 0) / w->advance_ms * w->advance_ms;
+    int64_t last_closed = stream_time - w->grace_ms - w->size_ms;
+
+    if (first <= last_closed)
+        f->output->late(f->output);
+    for (int64_t start = first; start <= timestamp && sql_flow_goes_on(f); start += w->advance_ms) {
+        if (start <= last_closed)
+            continue;
+        sql_key_begin(&f->key, SQL_SPACE_GROUP, 0);
+        sql_number_add(&f->key, start);
+        bytes_add(&f->key, f->terms.p, f->terms.len);
+        add_row(f, timestamp);
+        f->fan_out++;
+        f->windows.first_ms = MIN(f->windows.first_ms, start);
+    }
+}
+
+struct session {
+    int64_t start, end;
+    struct slice key, stored;
+};
+enum { NEIGHBOURS_MAX = 2 }; /* sessions are more than a gap apart, so a row reaches no more of them */
+
+static int find_sessions(struct sql_flow *f, int64_t timestamp, struct session found[NEIGHBOURS_MAX])
+{
+    int64_t gap = f->steps->window.size_ms;
+    int n = 0;
+
+    begin_group_key(f, bytes_slice(&f->terms));
+    sql_number_add(&f->key, MAX(timestamp - gap, 0));
+    struct sql_state_scan scan =
+        sql_state_scan_begin(&f->state, bytes_slice(&f->key), f->key.len - SQL_NUMBER_BYTES);
+    while (n < NEIGHBOURS_MAX && sql_state_scan_next(&scan)) {
+        struct sql_change c = read_key(f, scan.key);
+        if (c.window_start > timestamp + gap)
+            break;
+        found[n++] = (struct session){c.window_start, c.window_end, arena_copy(&scan.outer, scan.key),
+                                      arena_copy(&scan.outer, scan.value)};
+    }
+    sql_state_scan_end(&scan);
+    return n;
+}
+
+static void add_to_session(struct sql_flow *f, int64_t timestamp, int64_t stream_time)
+{
+    struct session old[NEIGHBOURS_MAX];
+    int n = find_sessions(f, timestamp, old);
+    int64_t start = n ? MIN(old[0].start, timestamp) : timestamp,
+            end = n ? MAX(old[n - 1].end, timestamp) : timestamp;
+    struct slice stored = n ? old[0].stored : SLICE_NULL;
+
+    if (end < stream_time - f->steps->window.grace_ms - f->steps->window.size_ms) {
+        f->output->late(f->output);
+        return;
+    }
+    begin_group_key(f, bytes_slice(&f->terms));
+    sql_number_add(&f->key, end);
+    sql_number_add(&f->key, start);
+    struct slice key = arena_copy(&f->context->scratch, bytes_slice(&f->key));
+    if (n > 1) {
+        if (!compute(f, stored, &(struct update){.kind = MERGE, .later = read_group(f, old[1].stored)}))
+            return;
+        stored = arena_copy(&f->context->scratch, bytes_slice(&f->value));
+    }
+    if (!compute(f, stored, &(struct update){.kind = ADD, .timestamp = end, .arguments = f->arguments}))
+        return;
+    /* As in Kafka Streams, the old sessions get tombstones even if the bounds stay, unless all rows have one timestamp. */
+    for (int i = 0; i < n && start < end; i++) {
+        emit_group(f, old[i].key, old[i].stored, true);
+        sql_state_put(&f->state, old[i].key, SLICE_NULL);
+        sql_timeline_put(f, &f->windows, old[i].end, old[i].key, SLICE_NULL);
+        f->value.p[0] = false;
+    }
+    if (!is_final(f))
+        f->value.p[0] = emit_group(f, key, bytes_slice(&f->value), false);
+    sql_state_put(&f->state, key, bytes_slice(&f->value));
+    sql_timeline_put(f, &f->windows, end, key, SQL_MARK);
+}
+
+static void close_window(struct sql_flow *f, int join, const struct sql_state_scan *row, struct slice terms)
+{
+    if (is_final(f))
+        emit_group(f, row->key, row->value, false);
+}
+
+static void close_session(struct sql_flow *f, int join, const struct sql_state_scan *row, struct slice key)
+{
+    if (is_final(f))
+        emit_group(f, key, sql_state_copy(&f->state, key), false);
+    sql_state_put(&f->state, key, SLICE_NULL);
+}
+
+void sql_grouping_expire(struct sql_flow *f)
+{
+    const struct sql_window *w = &f->steps->window;
+    int64_t limit = f->clock.closed_ms - w->grace_ms - w->size_ms;
+
+    if (w->kind == SQL_WINDOW_SESSION)
+        sql_timeline_expire(f, &f->windows, limit, close_session);
+    else if (w->kind != SQL_WINDOW_NONE)
+        sql_timeline_expire(f, &f->windows, limit + 1, close_window);
+}
+
+/* ---- the operator ---- */
+
+void sql_grouping_push(struct sql_flow *f, const struct sql_change *c)
+{
+    enum sql_window_kind window = f->steps->window.kind;
+
+    if (window == SQL_WINDOW_NONE && f->steps->purpose == SQL_FOR_TOPIC)
+        limit_combining(f, c->timestamp);
+    if (f->steps->reads_table) {
+        replace_row(f, c);
+        return;
+    }
+    if (c->is_tombstone || !evaluate_row(f, c->values))
+        return;
+    if (window == SQL_WINDOW_NONE) {
+        begin_group_key(f, bytes_slice(&f->terms));
+        add_row(f, c->timestamp);
+    } else if (sql_flow_check_time(f, c->timestamp)) {
+        int64_t stream_time = sql_clock_observe(&f->clock, f->partition, SQL_LEFT, c->timestamp);
+        if (window == SQL_WINDOW_SESSION)
+            add_to_session(f, c->timestamp, stream_time);
+        else
+            add_to_windows(f, c->timestamp, stream_time);
+        sql_grouping_expire(f);
+    }
+}
+
+void sql_grouping_init(struct sql_flow *f)
+{
+    const struct sql_steps *s = f->steps;
+    struct heap *heap = f->context->heap;
+    int n_slots = SQL_GROUP_TERMS + s->group_by.n + s->aggregates.n;
+
+    bytes_init(&f->terms, heap);
+    bytes_init(&f->aggregate, heap);
+    bytes_init(&f->refusals, heap);
+    arena_init(&f->group_scratch, heap, SIZE_MAX);
+    f->group_row = heap_alloc(heap, (n_slots + s->n_arguments) * sizeof *f->group_row);
+    f->arguments = f->group_row + n_slots;
+    f->state.before_write = emit_entry;
+    f->windows.space = s->window.kind == SQL_WINDOW_SESSION ? SQL_SPACE_SESSION_END : SQL_SPACE_GROUP;
+    if (s->window.kind != SQL_WINDOW_NONE)
+        sql_clock_load(&f->clock, &f->state, SQL_SPACE_GROUP_CLOCK, 0);
+}
+
+void sql_grouping_drop(struct sql_flow *f)
+{
+    sql_clock_drop(&f->clock);
+    bytes_drop(&f->terms);
+    bytes_drop(&f->aggregate);
+    bytes_drop(&f->refusals);
+    arena_drop(&f->group_scratch);
+    heap_free(f->context->heap, f->group_row);
+}

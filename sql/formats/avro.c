@@ -1,0 +1,516 @@
+/* The format AVRO. Types correspond as in Kafka Connect, so that ksqlDB and weir can read each other's topics:
+ *   - a union of null and one type is that type; any other is a STRUCT with a field for each branch
+ *   - a MAP is written as an array of entries, because its keys may be NULL */
+#include "schema/avro/avro.h"
+#include "base/text/text.h"
+#include "sql/formats/format.h"
+#include "sql/types/decimal.h"
+#include <math.h>
+
+#define CONNECT_TYPE(name) "\"connect.version\":1,\"connect.name\":\"org.apache.kafka.connect.data." name "\""
+
+static struct slice property_of(const struct avro_type *t, const char *name)
+{
+    return doc_string(doc_get(t->source, name));
+}
+
+static bool is_decimal(const struct avro_type *t)
+{
+    return t->logical && t->precision > 0;
+}
+
+static bool has_entries(const struct avro_type *t)
+{
+    const struct avro_list *fields =
+        t->kind == AVRO_ARRAY && t->items->kind == AVRO_RECORD ? &t->items->members : NULL;
+
+    return fields && fields->n == 2 && strcmp(fields->v[0].name, "key") == 0 &&
+           strcmp(fields->v[1].name, "value") == 0;
+}
+
+/* The union's only branch besides null. NULL: it has none, or several. */
+static const struct avro_type *only_branch(const struct avro_type *t)
+{
+    const struct avro_member *v = t->members.v;
+
+    if (t->members.n == 2 && (v[0].type->kind == AVRO_NULL || v[1].type->kind == AVRO_NULL))
+        return v[v[0].type->kind == AVRO_NULL].type;
+    return t->members.n == 1 ? v[0].type : NULL;
+}
+
+/* How many of the type's units make one of the column's. */
+static int64_t count_units(const struct avro_type *t, enum sql_kind kind)
+{
+    if (!t->logical || (kind != SQL_TIME && kind != SQL_TIMESTAMP))
+        return 1;
+    const char *name = (const char *)property_of(t, "logicalType").p;
+
+    return strstr(name, "micros") ? 1000 : strstr(name, "nanos") ? 1000000 : 1;
+}
+
+/* ---- from a schema to a type ---- */
+
+static const struct sql_type *scalar_type(struct sql_coding *c, const struct avro_type *t)
+{
+    static const enum sql_kind kinds[AVRO_UNDEFINED] = {
+        [AVRO_BOOLEAN] = SQL_BOOLEAN, [AVRO_INT] = SQL_INTEGER,   [AVRO_LONG] = SQL_BIGINT,
+        [AVRO_FLOAT] = SQL_DOUBLE,    [AVRO_DOUBLE] = SQL_DOUBLE, [AVRO_BYTES] = SQL_BYTES,
+        [AVRO_FIXED] = SQL_BYTES};
+    const struct slice logical = property_of(t, "logicalType");
+    const enum sql_kind kind = sql_connect_kind(property_of(t, "connect.name"), kinds[t->kind] ?: SQL_STRING);
+
+    if (is_decimal(t))
+        return sql_connect_decimal(c, t->precision, t->scale);
+    if (t->logical && t->kind == AVRO_INT)
+        return sql_type_of(slice_is(logical, "date") ? SQL_DATE : SQL_TIME);
+    if (t->logical && slice_is(logical, "timestamp-millis"))
+        return sql_type_of(SQL_TIMESTAMP);
+    return sql_type_of(t->logical && kind == SQL_BYTES && c->serde->is_sampled ? SQL_STRING : kind);
+}
+
+static const struct sql_type *convert_type(struct sql_coding *c, const struct avro_type *t,
+                                           const struct sql_nesting *outer)
+{
+    const struct sql_type *string = sql_type_of(SQL_STRING);
+    const struct sql_nesting here = {outer, t};
+    struct arena *a = c->work.arena;
+    struct sql_fields fields = {0};
+
+    if (t->kind == AVRO_UNION && only_branch(t))
+        return convert_type(c, only_branch(t), outer);
+    if (sql_nesting_ends(c, &here))
+        return string;
+    if (has_entries(t) && (slice_is(property_of(t->items, "connect.internal.type"), "MapEntry") ||
+                           strcmp(t->items->name, "io.confluent.connect.avro.MapEntry") == 0))
+        return sql_type_map(a, string, convert_type(c, t->items->members.v[1].type, &here));
+    if (t->kind == AVRO_ARRAY)
+        return sql_type_array(a, convert_type(c, t->items, &here));
+    if (t->kind == AVRO_MAP)
+        return sql_type_map(a, string, convert_type(c, t->items, &here));
+    if (t->kind != AVRO_RECORD && t->kind != AVRO_UNION)
+        return scalar_type(c, t);
+    for (int i = 0; i < t->members.n; i++) {
+        const struct avro_member *m = &t->members.v[i];
+
+        if (t->kind == AVRO_RECORD || m->type->kind != AVRO_NULL)
+            sql_add_field(c, &fields, t->kind == AVRO_RECORD ? m->name : avro_short_name(m->type->name),
+                          convert_type(c, m->type, &here));
+    }
+    return sql_type_struct(a, fields);
+}
+
+static const struct sql_type *type_of(struct sql_coding *c, struct slice data)
+{
+    return convert_type(c, avro_root(c->schema), NULL);
+}
+
+/* ---- from a type to a schema: the name of a record is the path to it ---- */
+
+static void print_type(struct sql_coding *c, const struct sql_type *t, const char *path);
+
+static void print_text(struct sql_coding *c, const char *before, const char *text, const char *after)
+{
+    bytes_add(c->out, before, strlen(before));
+    json_quote(c->out, SLICE(text));
+    bytes_add(c->out, after, strlen(after));
+}
+
+static void print_field(struct sql_coding *c, const char *name, const struct sql_type *t, const char *path,
+                        const char *step)
+{
+    if (c->out->len > SCHEMA_TEXT_MAX)
+        return;
+    print_text(c, "{\"name\":", name, ",\"type\":[\"null\",");
+    print_type(c, t, t->kind >= SQL_ARRAY ? arena_printf(c->work.arena, "%s_%s", path, step) : path);
+    bytes_printf(c->out, "],\"default\":null}");
+}
+
+static void print_type(struct sql_coding *c, const struct sql_type *t, const char *path)
+{
+    static const char *const scalars[] = {
+        [SQL_BOOLEAN] = "\"boolean\"",
+        [SQL_INTEGER] = "\"int\"",
+        [SQL_BIGINT] = "\"long\"",
+        [SQL_DOUBLE] = "\"double\"",
+        [SQL_STRING] = "\"string\"",
+        [SQL_BYTES] = "\"bytes\"",
+        [SQL_DATE] = "{\"type\":\"int\"," CONNECT_TYPE("Date") ",\"logicalType\":\"date\"}",
+        [SQL_TIME] = "{\"type\":\"int\"," CONNECT_TYPE("Time") ",\"logicalType\":\"time-millis\"}",
+        [SQL_TIMESTAMP] =
+            "{\"type\":\"long\"," CONNECT_TYPE("Timestamp") ",\"logicalType\":\"timestamp-millis\"}",
+    };
+
+    switch (t->kind) {
+    case SQL_DECIMAL:
+        bytes_printf(
+            c->out,
+            "{\"type\":\"bytes\",\"scale\":%d,\"precision\":%d,\"connect.parameters\":{\"scale\":\"%d\","
+            "\"connect.decimal.precision\":\"%d\"},%s,\"logicalType\":\"decimal\"}",
+            t->scale, t->precision, t->scale, t->precision, CONNECT_TYPE("Decimal"));
+        break;
+    case SQL_ARRAY:
+        bytes_printf(c->out, "{\"type\":\"array\",\"items\":[\"null\",");
+        print_type(c, t->element, path);
+        bytes_printf(c->out, "]}");
+        break;
+    case SQL_MAP:
+        print_text(c, "{\"type\":\"array\",\"items\":{\"type\":\"record\",\"name\":", path, ",\"fields\":[");
+        print_field(c, "key", t->key, path, "MapKey");
+        bytes_add(c->out, ",", 1);
+        print_field(c, "value", t->element, path, "MapValue");
+        print_text(c, "],\"connect.internal.type\":\"MapEntry\"},\"connect.name\":", path, "}");
+        break;
+    case SQL_STRUCT:
+        print_text(c, "{\"type\":\"record\",\"name\":", path, ",\"fields\":[");
+        for (int i = 0; i < t->fields.n; i++) {
+            bytes_add(c->out, ",", i > 0);
+            print_field(c, t->fields.v[i].name, t->fields.v[i].type, path, t->fields.v[i].name);
+        }
+        print_text(c, "],\"connect.name\":", path, "}");
+        break;
+    default:
+        bytes_printf(c->out, "%s", scalars[t->kind]);
+    }
+}
+
+static void print_schema(struct sql_coding *c, const struct sql_type *type)
+{
+    print_type(c, type, c->serde->schema_name ?: "io.confluent.ksql.avro_schemas.KsqlDataSourceSchema");
+}
+
+/* ---- reading: without a shape, the value is skipped ---- */
+
+static bool read_value(struct sql_coding *c, struct slice *rest, const struct avro_type *t,
+                       const struct sql_shape *shape, struct sql_value *out);
+
+/* A negative `len` means that the data begins with the length. */
+static bool take_bytes(struct slice *rest, int64_t len, struct slice *out)
+{
+    if ((len < 0 && !avro_take_long(rest, 0, INT32_MAX, &len)) || (size_t)len > rest->len)
+        return false;
+    *out = slice_head(*rest, (size_t)len);
+    *rest = slice_of(rest->p + len, rest->len - out->len);
+    return true;
+}
+
+static bool convert_bytes(struct sql_coding *c, const struct avro_type *t, struct slice data,
+                          const struct sql_shape *shape, struct sql_value *out)
+{
+    struct sql_value found = SQL_BYTES_VALUE(t->kind == AVRO_STRING ? SQL_STRING : SQL_BYTES, data);
+    float narrow;
+
+    if (t->logical && shape->kind == SQL_STRING) {
+        if (!avro_bytes_to_json(&c->work, t, data, c->out) || !sql_take_output(c, &found))
+            return false;
+        if (*found.bytes.p == '"')
+            found.bytes = slice_of(found.bytes.p + 1, found.bytes.len - 2);
+    } else if (is_decimal(t)) {
+        return sql_take_unscaled(c, data, t->scale, shape, out);
+    } else if (t->kind == AVRO_BOOLEAN) {
+        found = SQL_INTEGER_VALUE(SQL_BOOLEAN, *data.p != 0);
+    } else if (t->kind == AVRO_FLOAT) {
+        memcpy(&narrow, data.p, sizeof(narrow));
+        found = SQL_DOUBLE_VALUE(narrow);
+    } else if (t->kind == AVRO_DOUBLE) {
+        found.kind = SQL_DOUBLE;
+        memcpy(&found.real, data.p, sizeof(found.real));
+    }
+    return sql_take_scalar(c, found, shape, out);
+}
+
+static bool read_scalar(struct sql_coding *c, struct slice *rest, const struct avro_type *t,
+                        const struct sql_shape *shape, struct sql_value *out)
+{
+    static const int lengths[AVRO_UNDEFINED] = {
+        [AVRO_BOOLEAN] = 1, [AVRO_FLOAT] = 4, [AVRO_DOUBLE] = 8, [AVRO_BYTES] = -1, [AVRO_STRING] = -1};
+    const int64_t units = shape ? count_units(t, shape->kind) : 1;
+    struct slice data;
+    int64_t n;
+
+    switch (t->kind) {
+    case AVRO_NULL:
+        return true;
+    case AVRO_INT:
+    case AVRO_LONG:
+        return avro_take_long(rest, INT64_MIN, INT64_MAX, &n) &&
+               (!shape || sql_take_integer(c, n / units - (n % units < 0), shape, out));
+    case AVRO_ENUM:
+        return avro_take_long(rest, 0, t->members.n - 1, &n) &&
+               (!shape || sql_take_name(c, SLICE(t->members.v[n].name), shape, out));
+    default:
+        return take_bytes(rest, lengths[t->kind] ?: t->size, &data) &&
+               (!shape || convert_bytes(c, t, data, shape, out));
+    }
+}
+
+static bool read_field(struct sql_coding *c, struct slice *rest, const char *name, const struct avro_type *t,
+                       const struct sql_shape *shape, struct sql_value *fields)
+{
+    const struct sql_member *m = shape ? sql_shape_find(shape, SLICE(name)) : NULL;
+
+    return read_value(c, rest, t, m ? m->shape : NULL, m ? &fields[m->index] : NULL) || sql_misfit_in(c, m);
+}
+
+static bool read_record(struct sql_coding *c, struct slice *rest, const struct avro_type *t,
+                        const struct sql_shape *shape, struct sql_value *out)
+{
+    if (shape && shape->kind != SQL_STRUCT)
+        return sql_misfit_type(c, shape);
+    struct sql_value *fields = shape ? sql_take_struct(c, shape, out) : NULL;
+
+    for (int i = 0; i < t->members.n; i++)
+        if (!read_field(c, rest, t->members.v[i].name, t->members.v[i].type, shape, fields))
+            return false;
+    return true;
+}
+
+/* Gives the types of a container's keys (NULL: it has none) and elements. False: it is no container for that shape. */
+static bool find_item_types(const struct avro_type *t, const struct sql_shape *shape,
+                            const struct avro_type **key, const struct avro_type **element)
+{
+    static const struct avro_type string = {.kind = AVRO_STRING};
+    const bool as_entries = shape && shape->key && has_entries(t);
+
+    *key = as_entries ? t->items->members.v[0].type : t->kind == AVRO_MAP ? &string : NULL;
+    *element = as_entries ? t->items->members.v[1].type : t->items;
+    return !shape || shape->kind == (*key ? SQL_MAP : SQL_ARRAY);
+}
+
+/* Items come in blocks, up to an empty one. A negative count is followed by the block's size in bytes. */
+static bool read_items(struct sql_coding *c, struct slice *rest, const struct avro_type *t,
+                       const struct sql_shape *shape, struct sql_value *out)
+{
+    const struct sql_shape *shapes[] = {shape ? shape->key : NULL, shape ? shape->element : NULL};
+    const struct avro_type *types[2];
+    struct sql_item_list items = {0};
+    int64_t count, size;
+
+    if (!find_item_types(t, shape, &types[0], &types[1]))
+        return sql_misfit_type(c, shape);
+    while (avro_take_long(rest, -INT64_MAX, INT64_MAX, &count) &&
+           (count >= 0 || avro_take_long(rest, 0, INT64_MAX, &size))) {
+        if (count == 0)
+            return !shape || sql_take_items(c, &items, shape, out);
+        for (count = count < 0 ? -count : count; count > 0; count--)
+            for (int i = types[0] ? 0 : 1; i < 2; i++)
+                if (!read_value(c, rest, types[i], shapes[i],
+                                shape ? vector_add(c->work.arena, &items) : NULL))
+                    return false;
+    }
+    return false;
+}
+
+static bool read_union(struct sql_coding *c, struct slice *rest, const struct avro_type *t,
+                       const struct sql_shape *shape, struct sql_value *out)
+{
+    int64_t index;
+
+    if (!avro_take_long(rest, 0, t->members.n - 1, &index))
+        return false;
+    const struct avro_type *branch = t->members.v[index].type;
+
+    if (!shape || shape->kind != SQL_STRUCT || branch->kind == AVRO_NULL || only_branch(t))
+        return read_value(c, rest, branch, shape, out);
+    return read_field(c, rest, avro_short_name(branch->name), branch, shape, sql_take_struct(c, shape, out));
+}
+
+static bool read_value(struct sql_coding *c, struct slice *rest, const struct avro_type *t,
+                       const struct sql_shape *shape, struct sql_value *out)
+{
+    const struct slice before = *rest;
+
+    if (t->kind == AVRO_UNION)
+        return read_union(c, rest, t, shape, out);
+    if (t->kind != AVRO_RECORD && !t->items)
+        return schema_step(&c->work, 1) && read_scalar(c, rest, t, shape, out);
+    if (shape && shape->kind == SQL_STRING)
+        return read_value(c, rest, t, NULL, NULL) &&
+               avro_decode_type(&c->work, t, slice_head(before, before.len - rest->len), c->out) &&
+               sql_take_output(c, out);
+    if (!schema_enter(&c->work))
+        return false;
+    const bool ok = (t->items ? read_items : read_record)(c, rest, t, shape, out);
+
+    schema_leave(&c->work);
+    return ok;
+}
+
+/* If the whole schema is `bytes`, Confluent's serializers leave out the length. */
+static bool read_avro(struct sql_coding *c, struct slice data, const struct sql_shape *shape,
+                      struct sql_value *out)
+{
+    const struct avro_type *t = avro_root(c->schema);
+
+    return t->kind == AVRO_BYTES ? convert_bytes(c, t, data, shape, out)
+                                 : read_value(c, &data, t, shape, out) && data.len == 0;
+}
+
+/* ---- writing ---- */
+
+static bool write_value(struct sql_coding *c, const struct avro_type *t, const struct sql_value *v,
+                        const struct sql_shape *shape);
+
+static bool write_bytes(struct sql_coding *c, const struct avro_type *t, const struct sql_value *v)
+{
+    const struct sql_type decimal = {SQL_DECIMAL, .precision = t->precision, .scale = t->scale};
+    struct sql_value fitted = {0};
+
+    if (is_decimal(t) ? v->kind != SQL_DECIMAL || t->scale > SQL_PRECISION_MAX ||
+                            !sql_decimal_fit(v, &decimal, SQL_ROUND_EXACT, &fitted)
+                      : v->kind != (t->kind == AVRO_STRING ? SQL_STRING : SQL_BYTES))
+        return false;
+    const size_t len = !is_decimal(t) ? v->bytes.len : (size_t)t->size ?: sql_big_endian_len(fitted.unscaled);
+
+    if (!avro_pay_for_bytes(&c->work, len) || (t->kind == AVRO_FIXED && len != (size_t)t->size))
+        return false;
+    if (t->kind == AVRO_STRING || (t->kind == AVRO_BYTES && t != avro_root(c->schema)))
+        avro_add_long(c->out, (int64_t)len);
+    if (is_decimal(t))
+        sql_add_big_endian(c->out, fitted.unscaled, len);
+    else
+        bytes_add(c->out, v->bytes.p, len);
+    return true;
+}
+
+static bool write_scalar(struct sql_coding *c, const struct avro_type *t, const struct sql_value *v)
+{
+    const struct avro_member *symbol;
+    int64_t n;
+
+    switch (t->kind) {
+    case AVRO_BOOLEAN:
+        *bytes_more(c->out, 1) = v->integer != 0;
+        return v->kind == SQL_BOOLEAN;
+    case AVRO_INT:
+    case AVRO_LONG:
+        if (!sql_kind_is_counted(v->kind) || __builtin_mul_overflow(v->integer, count_units(t, v->kind), &n))
+            return false;
+        avro_add_long(c->out, n);
+        return t->kind == AVRO_LONG || n == (int32_t)n;
+    case AVRO_FLOAT:
+        bytes_add(c->out, &(float){(float)v->real}, sizeof(float));
+        return v->kind == SQL_DOUBLE && (isfinite((float)v->real) || !isfinite(v->real));
+    case AVRO_DOUBLE:
+        bytes_add(c->out, &v->real, sizeof(double));
+        return v->kind == SQL_DOUBLE;
+    case AVRO_ENUM:
+        if (v->kind != SQL_STRING || !(symbol = avro_find(&t->members, v->bytes)))
+            return false;
+        avro_add_long(c->out, symbol - t->members.v);
+        return true;
+    default:
+        if (t->kind == AVRO_FIXED && t->logical && v->kind == SQL_STRING) /* a UUID */
+            return avro_bytes_from_json(
+                &c->work, t, &(struct doc){DOC_STRING, .text = SLICE(arena_str(c->work.arena, v->bytes))},
+                c->out);
+        return write_bytes(c, t, v);
+    }
+}
+
+/* The library writes it, as an empty record that has only this field. */
+static bool write_default(struct sql_coding *c, const struct avro_type *record, struct avro_member *field)
+{
+    const struct avro_type alone = {AVRO_RECORD, .name = record->name, .members = {field, &field, 1}};
+    const struct avro_schema schema = {{&avro_format}, .root = &alone};
+
+    return avro_encode(&c->work, &schema.schema, SLICE_NULL, SLICE("{}"), c->out);
+}
+
+static bool write_record(struct sql_coding *c, const struct avro_type *t, const struct sql_value *v,
+                         const struct sql_shape *shape)
+{
+    const struct sql_value null = SQL_NULL_VALUE;
+
+    for (int i = 0; v->kind == SQL_STRUCT && i < t->members.n; i++) {
+        struct avro_member *f = &t->members.v[i];
+        const struct sql_member *m = sql_shape_find(shape, SLICE(f->name));
+        const struct sql_value *field = m ? &v->items.v[m->index] : &null;
+        const bool takes_default =
+            f->field->default_value && field->kind == SQL_NULL && (!m || f->type->kind != AVRO_UNION);
+
+        if (takes_default ? write_default(c, t, f) : write_value(c, f->type, field, m ? m->shape : NULL))
+            continue;
+        if (field->kind == SQL_NULL)
+            c->why = arena_printf(c->work.arena, "its schema needs a value for the field %s", f->name);
+        return sql_misfit_in(c, m);
+    }
+    return v->kind == SQL_STRUCT;
+}
+
+static bool write_items(struct sql_coding *c, const struct avro_type *t, const struct sql_value *v,
+                        const struct sql_shape *shape)
+{
+    const struct avro_type *key, *element;
+
+    if (!find_item_types(t, shape, &key, &element))
+        return false;
+    if (v->items.n > 0)
+        avro_add_long(c->out, key ? v->items.n / 2 : v->items.n);
+    for (int i = 0; i < v->items.n; i++)
+        if ((key && !write_value(c, key, &v->items.v[i++], shape->key)) ||
+            !write_value(c, element, &v->items.v[i], shape->element))
+            return false;
+    avro_add_long(c->out, 0);
+    return true;
+}
+
+/* Takes the first branch that fits. A STRUCT for a real choice must have one field that isn't NULL, which names its branch. */
+static bool write_union(struct sql_coding *c, const struct avro_type *t, const struct sql_value *v,
+                        const struct sql_shape *shape)
+{
+    const bool is_choice = v->kind == SQL_STRUCT && !only_branch(t);
+    const struct sql_member *chosen = NULL;
+    const struct sql_value null = SQL_NULL_VALUE;
+    const size_t start = c->out->len;
+
+    for (int i = 0; is_choice && i < v->items.n; i++) {
+        if (v->items.v[i].kind != SQL_NULL && chosen)
+            return sql_misfit(c, "a union can have only one value");
+        chosen = v->items.v[i].kind != SQL_NULL ? &shape->members[i] : chosen;
+    }
+    if (is_choice)
+        v = chosen ? &v->items.v[chosen->index] : &null;
+    for (int i = 0; i < t->members.n && schema_step(&c->work, 1); i++, c->out->len = start) {
+        const struct avro_type *branch = t->members.v[i].type;
+
+        avro_add_long(c->out, i);
+        if ((!chosen || chosen == sql_shape_find(shape, SLICE(avro_short_name(branch->name)))) &&
+            write_value(c, branch, v, chosen ? chosen->shape : shape))
+            return true;
+    }
+    return false;
+}
+
+static bool write_value(struct sql_coding *c, const struct avro_type *t, const struct sql_value *v,
+                        const struct sql_shape *shape)
+{
+    if (!schema_step(&c->work, 1))
+        return false;
+    if (t->kind == AVRO_UNION)
+        return write_union(c, t, v, shape);
+    if (t->kind == AVRO_NULL || v->kind == SQL_NULL)
+        return t->kind == AVRO_NULL && v->kind == SQL_NULL;
+    if (t->kind != AVRO_RECORD && !t->items)
+        return write_scalar(c, t, v);
+    if (v->kind == SQL_STRING) /* JSON */
+        return avro_encode(&c->work, &(&(struct avro_schema){{&avro_format}, .root = t})->schema, SLICE_NULL,
+                           v->bytes, c->out);
+    return (t->items ? write_items : write_record)(c, t, v, shape);
+}
+
+static bool write_avro(struct sql_coding *c, const struct sql_value *value, const struct sql_shape *shape)
+{
+    return write_value(c, avro_root(c->schema), value, shape);
+}
+
+const struct sql_format sql_avro_format = {
+    .name = "AVRO",
+    .can_wrap = true,
+    .can_unwrap = true,
+    .uses_registry = true,
+    .schema_type = SCHEMA_AVRO,
+    .read = read_avro,
+    .write = write_avro,
+    .type_of = type_of,
+    .print_schema = print_schema,
+};

@@ -1,0 +1,463 @@
+/* What is the same in all formats: the registry's frame, windows, headers, timestamps and the other pseudo columns.
+ *
+ * As in Kafka Streams, a key with a window is followed by the window's start in 8 bytes. A session has its end before that. */
+#include "sql/formats/codec.h"
+#include "base/text/utf8.h"
+#include "sql/formats/format.h"
+#include "sql/formats/json.h"
+#include "sql/functions/time_pattern.h"
+
+struct side {
+    enum sql_column_part which;
+    const struct sql_serde *serde;
+    const struct sql_format *format;
+    const struct sql_shape *shape;
+    VECTOR(int) slots;               /* of the columns that the shape has */
+    const struct schema *own_schema; /* of PROTOBUF_NOSR */
+    int32_t schema_id;               /* for writing; 0: it isn't chosen yet */
+    bool opens_envelopes;            /* Connect's, because no declared column names a part of them */
+    struct bytes bytes;
+};
+
+struct codec {
+    struct sql_cluster *cluster;
+    const struct sql_source *source, *late_sample;
+    struct arena arena;
+    struct side key, value;
+    int time_slot; /* -1: the source has no TIMESTAMP */
+    const struct sql_time_pattern *time_pattern;
+    struct sql_time_zones zones;
+};
+
+struct sql_decoder {
+    struct codec codec;
+    bool *is_used;
+    bool reads_value;
+    VECTOR(int) header_slots;
+};
+
+struct sql_encoder {
+    struct codec codec;
+    struct arena scratch;
+};
+
+static void codec_init(struct codec *c, struct heap *heap, struct sql_cluster *cluster,
+                       const struct sql_source *source)
+{
+    *c = (struct codec){
+        .cluster = cluster, .source = source, .key.which = SQL_IN_KEY, .value.which = SQL_IN_VALUE};
+    arena_init(&c->arena, heap, SIZE_MAX);
+    c->zones.arena = &c->arena;
+    c->time_slot = source->timestamp_column ? sql_source_find(source, source->timestamp_column) : -1;
+}
+
+static void part_init(struct codec *c, struct side *p, const bool *is_used)
+{
+    struct arena *a = &c->arena;
+
+    p->serde = sql_part_serde(c->source, p->which);
+    p->format = sql_format_of(p->serde->kind);
+    p->opens_envelopes = p->serde->kind == SQL_SERDE_JSON && !p->serde->is_unwrapped;
+    for (int i = 0; i < c->source->columns.n; i++)
+        p->opens_envelopes &= strcasecmp(c->source->columns.v[i].field.name, "payload") != 0 &&
+                              strcasecmp(c->source->columns.v[i].field.name, "schema") != 0;
+    if (p->serde->kind == SQL_SERDE_DELIMITED) /* its fields have no names */
+        is_used = NULL;
+    p->shape = sql_shape_new(a, sql_part_type(a, p->serde, sql_part_fields(a, c->source, p->which, is_used)));
+    for (int i = 0; i < c->source->columns.n; i++)
+        if (c->source->columns.v[i].part == p->which && (!is_used || is_used[i]))
+            *vector_add(a, &p->slots) = i;
+    bytes_init(&p->bytes, a->heap);
+    (void)bytes_more(&p->bytes, 1); /* so that no bytes differ from null */
+}
+
+/* Also frees the decoder or encoder that begins with it. */
+static void codec_drop(struct codec *c)
+{
+    struct heap *heap = c->arena.heap;
+
+    bytes_drop(&c->key.bytes);
+    bytes_drop(&c->value.bytes);
+    arena_drop(&c->arena);
+    heap_free(heap, c);
+}
+
+static bool fail_part(const struct codec *c, const struct side *p, struct sql_coding *coding,
+                      struct sql_error *e)
+{
+    const int at = p->serde->is_unwrapped ? 0 : coding->member ? coding->member->index : -1;
+    struct arena *a = coding->work.arena;
+
+    if (at < 0 || at >= p->slots.n)
+        return sql_coding_fail(coding, arena_printf(a, "the %s", sql_part_name(p->which)), e);
+    return sql_coding_fail(
+        coding, arena_printf(a, "the column %s", c->source->columns.v[p->slots.v[at]].field.name), e);
+}
+
+static bool use_own_schema(struct codec *c, struct side *p, struct sql_coding *coding, struct sql_error *e)
+{
+    if (!p->own_schema) {
+        struct arena made;
+
+        arena_init(&made, c->arena.heap, SIZE_MAX);
+        if ((p->own_schema = sql_schema_make(&made, c->source, p->which, e)))
+            arena_take(&c->arena, &made);
+        arena_drop(&made);
+    }
+    coding->schema = p->own_schema;
+    return coding->schema;
+}
+
+/* Returns the schema's format. No record may be skipped for lack of a registry or a right, because both can be mended.
+ * But a record with an id from somebody else's subject must not stop the query. */
+static const struct sql_format *use_schema(struct codec *c, const struct side *p, int32_t id,
+                                           struct sql_coding *coding, struct sql_error *e)
+{
+    struct sql_schema schema = {0};
+
+    if (id > 0 && !sql_registry_by_id(c->cluster, id, &schema, e)) {
+        const char *subject = sql_part_subject(coding->work.arena, c->source, p->which);
+
+        if (p->format->uses_registry &&
+            !(e->is_denied && sql_registry_latest(c->cluster, subject, &schema, e) && schema.parsed &&
+              sql_registry_by_id(c->cluster, schema.id, &schema, e)))
+            e->retriable = !e->interrupted;
+        return NULL;
+    }
+    const enum sql_serde_kind kind = sql_serde_for_schema(schema.type);
+
+    coding->schema = schema.parsed;
+    if (id <= 0)
+        sql_fail(e, "the %s doesn't begin with the id of a schema, as the format %s does",
+                 sql_part_name(p->which), p->format->name);
+    else if (!schema.parsed)
+        sql_fail(e, "the %s needs the schema with the id %d, which the registry doesn't have",
+                 sql_part_name(p->which), id);
+    else if (kind != p->serde->kind && !p->serde->is_sampled)
+        sql_fail(e, "the %s has the format %s, and not %s", sql_part_name(p->which), sql_serde_name(kind),
+                 p->format->name);
+    else
+        return sql_format_of(kind);
+    return NULL;
+}
+
+/* A tombstone has no time in its value, and keeps that of its record. */
+static bool find_time(struct codec *c, const struct sql_value *row, bool is_tombstone, int64_t *ms,
+                      struct sql_error *e)
+{
+    const struct sql_source *s = c->source;
+
+    if (c->time_slot < 0 || (is_tombstone && s->columns.v[c->time_slot].part != SQL_IN_KEY))
+        return true;
+    const struct sql_value *v = &row[c->time_slot];
+
+    if (v->kind == SQL_NULL)
+        return sql_fail(e, "the TIMESTAMP column %s is NULL", s->timestamp_column);
+    *ms = v->integer;
+    if (v->kind == SQL_STRING) {
+        c->time_pattern =
+            c->time_pattern ?: sql_time_pattern_compile(&c->arena, SLICE(s->timestamp_format), e);
+        if (!c->time_pattern ||
+            !sql_time_pattern_parse(c->time_pattern, SQL_TIMESTAMP, v->bytes, &c->zones, NULL, ms, e))
+            return sql_fail(e, "the column %s doesn't fit the TIMESTAMP_FORMAT: %s", s->timestamp_column,
+                            e->message);
+    }
+    return *ms >= 0 || sql_fail(e, "the TIMESTAMP column %s is before 1970", s->timestamp_column);
+}
+
+/* ---- decoding ---- */
+
+struct sql_decoder *sql_decoder_new(struct heap *heap, struct sql_cluster *cluster,
+                                    const struct sql_source *source, const bool *is_used)
+{
+    struct sql_decoder *d = heap_alloc(heap, sizeof(*d));
+    struct codec *c = &d->codec;
+    const int n = source->columns.n;
+
+    codec_init(c, heap, cluster, source);
+    d->is_used = arena_alloc(&c->arena, (size_t)sql_source_slots(source));
+    for (int i = 0; i < sql_source_slots(source); i++) {
+        d->is_used[i] = !is_used || is_used[i] || i == c->time_slot;
+        if (d->is_used[i] && (i < n ? source->columns.v[i].part == SQL_IN_HEADERS : i == n + SQL_ROWHEADERS))
+            *vector_add(&c->arena, &d->header_slots) = i;
+        d->reads_value |= d->is_used[i] && i < n && source->columns.v[i].part == SQL_IN_VALUE;
+    }
+    part_init(c, &c->key, d->is_used);
+    part_init(c, &c->value, d->is_used);
+    /* A value that lacks its declared format is no row, unless the query looks at whole records. */
+    if (!source->value.is_sampled && !d->is_used[n + SQL_ROWVALUE_BYTES] &&
+        !d->is_used[n + SQL_ROWVALUE_TEXT])
+        d->reads_value |=
+            !source->value.is_unwrapped && sql_part_fields(&c->arena, source, SQL_IN_VALUE, NULL).n > 0;
+    return d;
+}
+
+void sql_decoder_drop(struct sql_decoder *d)
+{
+    if (d)
+        codec_drop(&d->codec);
+}
+
+static struct slice without_frame(struct slice data)
+{
+    return slice_of(data.p + SCHEMA_FRAME_BYTES, data.len - SCHEMA_FRAME_BYTES);
+}
+
+static bool read_part(struct codec *c, struct side *p, struct slice data, struct arena *a,
+                      struct sql_value *out, struct sql_error *e)
+{
+    struct sql_coding coding = sql_coding_begin(a, p->serde, &p->bytes);
+    const struct sql_format *format = p->format;
+    const bool shows_format = p->serde->is_sampled && p->serde->kind != SQL_SERDE_KAFKA;
+
+    p->bytes.len = 0;
+    if (shows_format ? schema_frame_id(data) <= 0 : p->opens_envelopes) {
+        format = &sql_json_format;
+        data = sql_json_payload(a, data);
+    } else if (shows_format || format->uses_registry) {
+        if (!(format = use_schema(c, p, schema_frame_id(data), &coding, e)))
+            return false;
+        data = without_frame(data);
+    } else if (format->print_schema && !use_own_schema(c, p, &coding, e)) {
+        return false;
+    }
+    return format->read(&coding, data, p->shape, out) || fail_part(c, p, &coding, e);
+}
+
+static void fill_slots(const struct sql_decoder *d, const struct side *p, const struct sql_value *whole,
+                       struct sql_value *row)
+{
+    const bool has_fields = !p->serde->is_unwrapped && whole->kind != SQL_NULL;
+
+    for (int i = 0; i < p->slots.n; i++)
+        if (d->is_used[p->slots.v[i]])
+            row[p->slots.v[i]] = has_fields ? whole->items.v[i] : *whole;
+}
+
+static bool take_window(const struct sql_window *window, struct slice *key, struct sql_value bounds[2],
+                        struct sql_error *e)
+{
+    const size_t width = sizeof(int64_t), len = window->kind == SQL_WINDOW_SESSION ? 2 * width : width;
+
+    if (key->len < len)
+        return sql_fail(e, "the key is too short to have a window");
+    const __int128 start = sql_big_endian(slice_of(key->p + key->len - width, width));
+
+    key->len -= len;
+    const __int128 end = window->kind == SQL_WINDOW_SESSION
+                             ? sql_big_endian(slice_of(key->p + key->len, width))
+                             : start + window->size_ms;
+
+    bounds[0] = SQL_INTEGER_VALUE(SQL_BIGINT, (int64_t)start);
+    bounds[1] = SQL_INTEGER_VALUE(SQL_BIGINT, end > INT64_MAX ? INT64_MAX : (int64_t)end);
+    return (start >= 0 && start <= end) || sql_fail(e, "the key doesn't end with a valid window");
+}
+
+static struct sql_value bytes_or_null(struct slice bytes)
+{
+    return bytes.p ? SQL_BYTES_VALUE(SQL_BYTES, bytes) : SQL_NULL_VALUE;
+}
+
+/* The last header of that name, or else all. */
+static struct sql_value read_headers(struct side *p, const struct sql_record *r, const char *name,
+                                     struct arena *a)
+{
+    for (int i = r->n_headers - 1; name && i >= 0; i--)
+        if (slice_eq(r->headers[i].name, SLICE(name)))
+            return bytes_or_null(r->headers[i].value);
+    if (name)
+        return SQL_NULL_VALUE;
+    struct sql_value *all = arena_alloc(a, 3 * (size_t)r->n_headers * sizeof(*all)),
+                     *pair = all + r->n_headers;
+    struct sql_coding coding = sql_coding_begin(a, p->serde, &p->bytes);
+
+    p->bytes.len = 0;
+    for (int i = 0; i < r->n_headers; i++, pair += 2) {
+        utf8_add(&p->bytes, r->headers[i].name);
+        (void)sql_take_output(&coding, &pair[0]);
+        pair[1] = bytes_or_null(r->headers[i].value);
+        all[i] = SQL_ITEMS_VALUE(SQL_STRUCT, pair, 2);
+    }
+    return SQL_ITEMS_VALUE(SQL_ARRAY, all, r->n_headers);
+}
+
+/* A query of pseudo columns has taken no sample. It needs the formats only for what may be a long or a frame, or if the registry fails. */
+static bool sample_late(struct codec *c, struct slice data, struct sql_error *e)
+{
+    if (c->source->columns.n > 0 || c->late_sample || schema_frame_id(data) <= 0)
+        return true;
+    if (!(c->late_sample = sql_source_infer(c->cluster, &c->arena, c->source->topic, e))) {
+        e->retriable = !e->interrupted;
+        return false;
+    }
+    c->key.format = sql_format_of(c->late_sample->key.kind);
+    c->value.format = sql_format_of(c->late_sample->value.kind);
+    return true;
+}
+
+/* Fails only if the registry does, and the source's format needs it. */
+static bool read_text(struct codec *c, struct side *p, struct slice data, struct arena *a,
+                      struct sql_value *out, struct sql_error *e)
+{
+    if (data.len == sizeof(int64_t) && !sample_late(c, data, e))
+        return false;
+    struct sql_coding coding = sql_coding_begin(a, p->serde, &p->bytes);
+    const bool may_be_integer =
+        p->which == SQL_IN_KEY && (data.len == sizeof(int32_t) || data.len == sizeof(int64_t));
+    const int32_t id = data.len == sizeof(int64_t) && !p->format->uses_registry ? 0 : schema_frame_id(data);
+    struct sql_schema schema = {0};
+
+    *out = SQL_NULL_VALUE;
+    p->bytes.len = 0;
+    if (id > 0) {
+        if (!sql_registry_by_id(c->cluster, id, &schema, e))
+            return !e->interrupted &&
+                   (!e->retriable || (sample_late(c, data, e) && !p->format->uses_registry));
+        return !schema.parsed ||
+               !schema.parsed->format->decode(&coding.work, schema.parsed, without_frame(data), &p->bytes) ||
+               sql_take_output(&coding, out);
+    }
+    if (may_be_integer && !sql_is_text(data)) {
+        sql_add_text(&p->bytes, &SQL_INTEGER_VALUE(SQL_BIGINT, (int64_t)sql_big_endian(data)));
+        return sql_take_output(&coding, out);
+    }
+    if (data.p && utf8_ok(data))
+        *out = SQL_BYTES_VALUE(SQL_STRING, sql_json_payload(a, data));
+    return true;
+}
+
+bool sql_decode(struct sql_decoder *d, const struct sql_record *record, struct arena *a,
+                struct sql_value *row, bool *is_tombstone, struct sql_error *e)
+{
+    struct codec *c = &d->codec;
+    const struct sql_source *s = c->source;
+    const bool *is_used = d->is_used + s->columns.n;
+    struct sql_value *pseudo = row + s->columns.n, key = {0}, value = {0}, bounds[2] = {0};
+    struct slice key_data = record->key;
+    int64_t time_ms = record->timestamp;
+
+    if (record->has_unreadable_headers && d->header_slots.n > 0)
+        return sql_fail(e, "the record has more headers than can be read");
+    if (key_data.p && s->window.kind && !take_window(&s->window, &key_data, bounds, e))
+        return false;
+    if ((key_data.p && c->key.slots.n > 0 && !read_part(c, &c->key, key_data, a, &key, e)) ||
+        (record->value.p && d->reads_value && !read_part(c, &c->value, record->value, a, &value, e)))
+        return false;
+    /* As in ksqlDB, a null in place of the declared fields deletes a row too. */
+    *is_tombstone = !record->value.p || (d->reads_value && value.kind == SQL_NULL && !s->value.is_unwrapped &&
+                                         !s->value.is_sampled);
+    fill_slots(d, &c->key, &key, row);
+    fill_slots(d, &c->value, &value, row);
+    for (int i = 0; i < d->header_slots.n; i++) {
+        const int slot = d->header_slots.v[i];
+
+        row[slot] =
+            read_headers(&c->value, record, slot < s->columns.n ? s->columns.v[slot].header : NULL, a);
+    }
+    if (!find_time(c, row, *is_tombstone, &time_ms, e))
+        return false;
+    if (is_used[SQL_ROWTIME])
+        pseudo[SQL_ROWTIME] = SQL_INTEGER_VALUE(SQL_BIGINT, time_ms);
+    if (is_used[SQL_ROWPARTITION])
+        pseudo[SQL_ROWPARTITION] = SQL_INTEGER_VALUE(SQL_INTEGER, record->partition);
+    if (is_used[SQL_ROWOFFSET])
+        pseudo[SQL_ROWOFFSET] = SQL_INTEGER_VALUE(SQL_BIGINT, record->offset);
+    if (is_used[SQL_WINDOWSTART])
+        pseudo[SQL_WINDOWSTART] = bounds[0];
+    if (is_used[SQL_WINDOWEND])
+        pseudo[SQL_WINDOWEND] = bounds[1];
+    if (is_used[SQL_ROWKEY_BYTES])
+        pseudo[SQL_ROWKEY_BYTES] = bytes_or_null(record->key);
+    if (is_used[SQL_ROWVALUE_BYTES])
+        pseudo[SQL_ROWVALUE_BYTES] = bytes_or_null(record->value);
+    return (!is_used[SQL_ROWKEY_TEXT] || read_text(c, &c->key, key_data, a, &pseudo[SQL_ROWKEY_TEXT], e)) &&
+           (!is_used[SQL_ROWVALUE_TEXT] ||
+            read_text(c, &c->value, record->value, a, &pseudo[SQL_ROWVALUE_TEXT], e));
+}
+
+/* ---- encoding ---- */
+
+struct sql_encoder *sql_encoder_new(struct heap *heap, struct sql_cluster *cluster,
+                                    const struct sql_source *source)
+{
+    struct sql_encoder *w = heap_alloc(heap, sizeof(*w));
+
+    codec_init(&w->codec, heap, cluster, source);
+    part_init(&w->codec, &w->codec.key, NULL);
+    part_init(&w->codec, &w->codec.value, NULL);
+    arena_init(&w->scratch, heap, SIZE_MAX);
+    return w;
+}
+
+void sql_encoder_drop(struct sql_encoder *w)
+{
+    if (!w)
+        return;
+    arena_drop(&w->scratch);
+    codec_drop(&w->codec);
+}
+
+/* No row is to blame if there is no schema to write it with, so such an error is retriable. */
+static const struct sql_format *write_frame(struct codec *c, struct side *p, struct sql_coding *coding,
+                                            struct sql_error *e)
+{
+    const struct sql_format *format = NULL;
+
+    if (p->schema_id ||
+        sql_schema_for_writing(c->cluster, coding->work.arena, c->source, p->which, &p->schema_id, e))
+        format = use_schema(c, p, p->schema_id, coding, e);
+    if (!format) {
+        p->schema_id = 0;
+        e->retriable = !e->interrupted;
+    }
+    schema_frame_add(&p->bytes, p->schema_id);
+    return format;
+}
+
+static bool write_part(struct sql_encoder *w, struct side *p, const struct sql_value *row, struct slice *out,
+                       struct sql_error *e)
+{
+    struct sql_coding coding = sql_coding_begin(&w->scratch, p->serde, &p->bytes);
+    struct sql_value *fields = arena_alloc(&w->scratch, (size_t)p->slots.n * sizeof(*fields));
+    const struct sql_format *format = p->format;
+    const char *envelope = p->serde->envelope;
+
+    for (int i = 0; i < p->slots.n; i++)
+        fields[i] = row[p->slots.v[i]];
+    if (p->slots.n == 0 ? p->which == SQL_IN_KEY || p->serde->is_unwrapped || !format->can_wrap
+                        : p->serde->is_unwrapped && fields[0].kind == SQL_NULL)
+        return true;
+    p->bytes.len = 0;
+    if (format->uses_registry ? !(format = write_frame(&w->codec, p, &coding, e))
+                              : format->print_schema && !use_own_schema(&w->codec, p, &coding, e))
+        return false;
+    if (envelope)
+        bytes_add(&p->bytes, envelope, strlen(envelope));
+    if (!format->write(&coding,
+                       p->serde->is_unwrapped ? fields : &SQL_ITEMS_VALUE(SQL_STRUCT, fields, p->slots.n),
+                       p->shape))
+        return fail_part(&w->codec, p, &coding, e);
+    if (envelope)
+        bytes_add(&p->bytes, "}", 1);
+    *out = bytes_slice(&p->bytes);
+    return true;
+}
+
+bool sql_encode(struct sql_encoder *w, const struct sql_change *change, struct sql_record *out,
+                struct sql_error *e)
+{
+    struct codec *c = &w->codec;
+
+    arena_reset(&w->scratch);
+    *out = (struct sql_record){.partition = -1, .timestamp = change->timestamp};
+    if ((!change->has_no_key && !write_part(w, &c->key, change->values, &out->key, e)) ||
+        (!change->is_tombstone && !write_part(w, &c->value, change->values, &out->value, e)))
+        return false;
+    if (out->key.p && c->source->window.kind) {
+        if (c->source->window.kind == SQL_WINDOW_SESSION)
+            sql_add_big_endian(&c->key.bytes, change->window_end, sizeof(int64_t));
+        sql_add_big_endian(&c->key.bytes, change->window_start, sizeof(int64_t));
+        out->key = bytes_slice(&c->key.bytes);
+    }
+    return find_time(c, change->values, change->is_tombstone, &out->timestamp, e);
+}

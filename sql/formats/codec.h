@@ -1,0 +1,36 @@
+/* Turns the records of a source into rows, and rows into records.
+ *
+ * Memory: the source must outlive its decoder or encoder.
+ * Errors: one that is retriable or an interruption is about the registry. Any other means that this record or row doesn't fit; its
+ *         message names the column, and never has a value. */
+#pragma once
+#include "sql/formats/source.h"
+
+struct sql_decoder;
+/* `is_used` has a flag for each slot, or is NULL for all. The other slots are left alone, and needn't fit. */
+struct sql_decoder *sql_decoder_new(struct heap *heap, struct sql_cluster *cluster,
+                                    const struct sql_source *source, const bool *is_used);
+void sql_decoder_drop(struct sql_decoder *d); /* NULL is fine */
+/* Fills sql_source_slots() values, which lie in the arena or point into the record. ROWTIME follows the TIMESTAMP property. A record
+ * without a value is a tombstone, and its value's columns are NULL. */
+bool sql_decode(struct sql_decoder *d, const struct sql_record *record, struct arena *a,
+                struct sql_value *row, bool *is_tombstone, struct sql_error *e);
+
+/* A row on its way to a topic or a client. */
+struct sql_change {
+    const struct sql_value *values; /* one for each column */
+    int64_t timestamp;
+    int64_t window_start, window_end;
+    bool is_tombstone;
+    bool has_no_key; /* which differs from a key whose columns are NULL */
+    /* Only for a client of a table: bytes that name the row, even if SELECT leaves its key out. */
+    struct slice group;
+};
+
+struct sql_encoder;
+struct sql_encoder *sql_encoder_new(struct heap *heap, struct sql_cluster *cluster,
+                                    const struct sql_source *source);
+void sql_encoder_drop(struct sql_encoder *w); /* NULL is fine */
+/* The record is valid until the next call. Its partition is -1, and its timestamp follows the TIMESTAMP property. */
+bool sql_encode(struct sql_encoder *w, const struct sql_change *change, struct sql_record *out,
+                struct sql_error *e);

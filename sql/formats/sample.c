@@ -1,0 +1,350 @@
+/* Finds the formats and columns of a topic without a declaration, from its oldest and newest records and their schemas.
+ *
+ * A key's format is chosen so that writing the key gives the same bytes again. */
+#include "base/text/utf8.h"
+#include "sql/formats/format.h"
+#include "sql/formats/json.h"
+#include <stdlib.h>
+#include <sys/param.h>
+
+enum {
+    SAMPLE_VALUES = 1000,
+    SAMPLE_VALUES_MIN = 5,  /* however large they are */
+    SAMPLE_BYTES = 4 << 20, /* at each end */
+    SAMPLE_PARTITIONS = 8,
+    SAMPLE_TOMBSTONES = 100000,
+    SAMPLE_SCHEMAS = 32,
+    MANY_RECORDS = 10, /* beside so many, a single one of another format adds no columns */
+    ENVELOPE_BYTES_MAX = 16 << 10,
+};
+
+struct sample {
+    struct sql_cluster *cluster;
+    struct arena *arena;
+    struct sql_source *source;
+    VECTOR(struct sql_record);
+    int n_values;
+};
+
+struct ranges {
+    VECTOR(struct sql_range);
+};
+
+/* ---- reading ---- */
+
+static bool read_ranges(struct sample *s, const struct ranges *ranges, struct sql_error *e)
+{
+    const size_t bytes_max = s->arena->used + SAMPLE_BYTES;
+    const int values_min = s->n_values + SAMPLE_VALUES_MIN;
+    struct sql_reader *reader = sql_reader_open(s->cluster, s->source->topic, ranges->v, ranges->n, e);
+    enum sql_read read = reader ? SQL_READ_RECORD : SQL_READ_FAILED;
+    struct sql_record r;
+
+    for (int tombstones = 0; read == SQL_READ_RECORD && tombstones < SAMPLE_TOMBSTONES;) {
+        const bool is_full = s->arena->used > bytes_max;
+
+        if (s->n_values >= SAMPLE_VALUES || (is_full && s->n_values >= values_min))
+            break;
+        read = sql_read_record(s->cluster, reader, &r, e);
+        if (read != SQL_READ_RECORD || (!r.value.p && (++tombstones > SAMPLE_VALUES || is_full)))
+            continue;
+        r.key = arena_copy(s->arena, r.key);
+        r.value = arena_copy(s->arena, r.value);
+        s->n_values += r.value.p != NULL;
+        *vector_add(s->arena, s) = r;
+    }
+    sql_reader_close(reader);
+    return read != SQL_READ_FAILED;
+}
+
+/* Reads both ends of a few partitions, which are spread evenly. */
+static bool read_ends(struct sample *s, const struct ranges *all, struct sql_error *e)
+{
+    const int step = howmany(all->n, SAMPLE_PARTITIONS), share = SAMPLE_VALUES / 2 / howmany(all->n, step);
+    struct ranges oldest = {0}, newest = {0};
+
+    for (int i = 0; i < all->n; i += step) {
+        const struct sql_range r = all->v[i];
+        const int64_t middle = MAX(r.start, r.end - share);
+
+        *vector_add(s->arena, &oldest) =
+            (struct sql_range){r.partition, r.start, MIN(r.start + share, middle)};
+        *vector_add(s->arena, &newest) = (struct sql_range){r.partition, middle, r.end};
+    }
+    return read_ranges(s, &oldest, e) && read_ranges(s, &newest, e);
+}
+
+static int compare_positions(const void *left, const void *right)
+{
+    const struct sql_record *x = left, *y = right;
+
+    return (x->offset > y->offset) - (x->offset < y->offset) ?: x->partition - y->partition;
+}
+
+static bool read_sample(struct sample *s, struct sql_error *e)
+{
+    const char *topic = s->source->topic;
+    struct ranges all = {0};
+    int64_t size = 0;
+    int32_t n;
+
+    if (!sql_cluster_count_partitions(s->cluster, topic, &n, e))
+        return false;
+    int64_t *starts = arena_alloc(s->arena, 2 * (size_t)n * sizeof(*starts)), *ends = starts + n;
+
+    if (n > 0 && !(sql_cluster_find_offsets(s->cluster, topic, n, SQL_LOG_START, starts, e) &&
+                   sql_cluster_find_offsets(s->cluster, topic, n, SQL_LAST_STABLE, ends, e)))
+        return false;
+    for (int32_t i = 0; i < n; i++) {
+        if (starts[i] >= ends[i])
+            continue;
+        *vector_add(s->arena, &all) = (struct sql_range){i, starts[i], ends[i]};
+        size += ends[i] - starts[i];
+    }
+    if (size > SAMPLE_VALUES && !read_ends(s, &all, e))
+        return false;
+    /* The topic is small, or its ends have only gaps and tombstones. */
+    if (size > 0 && s->n_values == 0 && !read_ranges(s, &all, e))
+        return false;
+    /* The order of the columns must not depend on which partition has arrived first. */
+    if (s->n > 0)
+        qsort(s->v, (size_t)s->n, sizeof(*s->v), compare_positions);
+    return true;
+}
+
+/* ---- counting what the keys or the values look like ---- */
+
+struct seen_schema {
+    int32_t id;
+    struct slice example;
+    int count, longs; /* 8 bytes may be one of Java's longs that only looks like a frame */
+};
+
+struct census {
+    enum sql_column_part part;
+    int total, texts, in_utf8, ints, longs;
+    int with_schema; /* one that the registry has */
+    VECTOR(struct seen_schema) schemas;
+    struct sql_examples json, objects, payloads;
+    struct slice envelope;
+};
+
+bool sql_is_text(struct slice data)
+{
+    for (size_t i = 0; i < data.len; i++)
+        if (data.p[i] < ' ' && !memchr("\t\n\r", data.p[i], 3))
+            return false;
+    return utf8_ok(data);
+}
+
+static void count_schema(struct arena *a, struct census *c, struct slice data)
+{
+    const int32_t id = schema_frame_id(data);
+    int i = 0;
+
+    while (i < c->schemas.n && c->schemas.v[i].id != id)
+        i++;
+    if (i == c->schemas.n)
+        *vector_add(a, &c->schemas) = (struct seen_schema){
+            id, .example = slice_of(data.p + SCHEMA_FRAME_BYTES, data.len - SCHEMA_FRAME_BYTES)};
+    c->schemas.v[i].count++;
+    c->schemas.v[i].longs += data.len == sizeof(int64_t);
+}
+
+static void count_data(struct arena *a, struct census *c, struct slice data)
+{
+    const struct slice payload = sql_json_payload(a, data);
+    const struct sql_example json = {sql_json_check(payload), c->total++};
+
+    c->texts += sql_is_text(data);
+    c->in_utf8 += utf8_ok(data);
+    c->ints += data.len == sizeof(int32_t);
+    c->longs += data.len == sizeof(int64_t);
+    if (schema_frame_id(data) > 0)
+        count_schema(a, c, data);
+    if (json.text.p)
+        *vector_add(a, &c->json) = json;
+    if (json.text.p && *json.text.p == '{')
+        *vector_add(a, &c->objects) = json;
+    if (payload.p == data.p)
+        return;
+    *vector_add(a, &c->payloads) = json;
+    if (!c->envelope.p && payload.p - data.p <= ENVELOPE_BYTES_MAX)
+        c->envelope = slice_of(data.p, (size_t)(payload.p - data.p));
+}
+
+/* ---- types from schemas ---- */
+
+/* Returns a type that has the fields of both. Where they disagree, `first` counts. Either may be NULL. */
+static const struct sql_type *merge_types(struct arena *a, const struct sql_type *first,
+                                          const struct sql_type *other)
+{
+    struct sql_fields fields = {0};
+
+    if (!first || !other)
+        return first ?: other;
+    if (sql_kind_is_number(first->kind) && first->kind != SQL_DOUBLE && other->kind == SQL_DOUBLE)
+        return first->kind == SQL_INTEGER ? other : first;
+    if (sql_kind_is_number(first->kind) && sql_kind_is_number(other->kind))
+        return sql_type_common(a, first, other) ?: first;
+    if (first->kind != other->kind || first->kind < SQL_ARRAY)
+        return first;
+    if (first->element) {
+        const struct sql_type *element = merge_types(a, first->element, other->element);
+
+        return first->key ? sql_type_map(a, first->key, element) : sql_type_array(a, element);
+    }
+    for (int i = 0; i < first->fields.n; i++)
+        *vector_add(a, &fields) = first->fields.v[i];
+    for (int i = 0; i < other->fields.n; i++) {
+        int at = 0;
+
+        while (at < fields.n && strcmp(fields.v[at].name, other->fields.v[i].name) != 0)
+            at++;
+        if (at < fields.n)
+            fields.v[at].type = merge_types(a, fields.v[at].type, other->fields.v[i].type);
+        else if (fields.n < SQL_FIELDS_MAX - 1)
+            *vector_add(a, &fields) = other->fields.v[i];
+    }
+    return sql_type_struct(a, fields);
+}
+
+static int compare_counts(const void *left, const void *right)
+{
+    const struct seen_schema *x = left, *y = right;
+
+    return y->count - x->count ?: y->id - x->id;
+}
+
+/* Leaves *type NULL if the records have no schemas. The registry is needed only if most of them clearly have one. */
+static bool type_from_schemas(struct sample *s, struct census *c, struct sql_serde *serde,
+                              const struct sql_type **type, struct sql_error *e)
+{
+    struct sql_schema schema = {0};
+    int clear = 0;
+
+    for (int i = 0; i < c->schemas.n; i++)
+        clear += c->schemas.v[i].count - c->schemas.v[i].longs;
+    if (c->schemas.n > 0)
+        qsort(c->schemas.v, (size_t)c->schemas.n, sizeof(*c->schemas.v), compare_counts);
+    if ((s->n == 0 || (c->schemas.n > 0 && clear == 0)) &&
+        !sql_schema_find(s->cluster, s->arena, s->source, c->part, &schema, e))
+        return !e->interrupted;
+    const bool may_be_longs = clear == 0 && !schema.parsed;
+
+    if (s->n == 0 && schema.parsed)
+        *vector_add(s->arena, &c->schemas) = (struct seen_schema){.id = schema.id};
+    for (int i = 0; i < MIN(c->schemas.n, SAMPLE_SCHEMAS) && !(may_be_longs && c->part == SQL_IN_KEY); i++) {
+        if (!sql_registry_by_id(s->cluster, c->schemas.v[i].id, &schema, e)) {
+            if (e->is_denied && *type)
+                continue;
+            return !e->interrupted && (2 * clear <= c->total || !(e->retriable || e->is_denied));
+        }
+        struct sql_serde own = {sql_serde_for_schema(schema.type), .is_unwrapped = true, .is_sampled = true,
+                                .schema_id = c->part == SQL_IN_KEY ? schema.id : 0};
+        const struct sql_type *found =
+            schema.parsed ? sql_schema_type(s->arena, &schema, &own, c->schemas.v[i].example, e) : NULL;
+
+        if (!found || (may_be_longs && found->kind != SQL_STRUCT))
+            continue;
+        if (!*type)
+            *serde = own;
+        *type = *type && c->part == SQL_IN_KEY ? *type : merge_types(s->arena, *type, found);
+        c->with_schema += c->schemas.v[i].count;
+    }
+    return true;
+}
+
+/* ---- choosing ---- */
+
+static const struct sql_type *infer_json(struct sample *s, const struct sql_examples *examples)
+{
+    return examples->n ? sql_json_infer(s->arena, sql_cluster_random(s->cluster), examples) : NULL;
+}
+
+static const struct sql_type *choose_plain(const struct census *c, struct sql_serde *serde)
+{
+    *serde = (struct sql_serde){SQL_SERDE_KAFKA, .is_unwrapped = true, .is_sampled = true};
+    if (c->total == 0 || sql_is_great_majority(c->texts, c->total))
+        return sql_type_of(SQL_STRING);
+    if (c->part == SQL_IN_KEY && sql_is_great_majority(MAX(c->ints, c->longs), c->total))
+        return sql_type_of(c->ints > c->longs ? SQL_INTEGER : SQL_BIGINT);
+    const bool is_binary =
+        c->in_utf8 < c->total || c->schemas.n > 0 || (c->part == SQL_IN_KEY && 2 * c->texts < c->total);
+
+    return sql_type_of(is_binary ? SQL_BYTES : SQL_STRING);
+}
+
+static const struct sql_type *choose_key(struct sample *s, const struct census *c,
+                                         const struct sql_type *of_schemas)
+{
+    struct sql_serde *serde = &s->source->key;
+
+    if (of_schemas && (c->total == 0 || sql_is_great_majority(c->with_schema, c->total)))
+        return of_schemas;
+    if (!sql_is_great_majority(c->payloads.n, c->total) || !c->envelope.p)
+        return choose_plain(c, serde);
+    *serde = (struct sql_serde){SQL_SERDE_JSON, .is_unwrapped = true, .is_sampled = true,
+                                .envelope = arena_str(s->arena, c->envelope)};
+    return infer_json(s, &c->payloads);
+}
+
+static const struct sql_type *choose_value(struct sample *s, const struct census *c,
+                                           const struct sql_type *of_schemas)
+{
+    struct sql_serde *serde = &s->source->value;
+    const struct sql_type *type = NULL;
+    const int structured = c->with_schema + c->objects.n;
+    const bool has_stranger = structured > MANY_RECORDS && MIN(c->with_schema, c->objects.n) == 1;
+
+    if (of_schemas && c->with_schema >= c->objects.n && 3 * structured >= c->total) {
+        type = merge_types(s->arena, of_schemas, has_stranger ? NULL : infer_json(s, &c->objects));
+    } else if (2 * structured >= c->total || (structured > 1 && 4 * structured >= c->total)) {
+        serde->kind = SQL_SERDE_JSON;
+        type = merge_types(s->arena, infer_json(s, &c->objects), has_stranger ? NULL : of_schemas);
+    } else if (sql_is_great_majority(c->json.n, c->total)) {
+        serde->kind = SQL_SERDE_JSON;
+        type = infer_json(s, &c->json);
+        type = type->kind == SQL_STRING && 2 * c->payloads.n < c->total ? NULL : type;
+    }
+    serde->is_unwrapped = type && type->kind != SQL_STRUCT;
+    return type ?: choose_plain(c, serde);
+}
+
+static bool infer_part(struct sample *s, enum sql_column_part part, struct sql_error *e)
+{
+    struct sql_serde *serde = part == SQL_IN_KEY ? &s->source->key : &s->source->value;
+    const struct sql_type *type = NULL;
+    struct census c = {.part = part};
+
+    *serde = (struct sql_serde){.is_unwrapped = true, .is_sampled = true};
+    for (int i = 0; i < s->n; i++) {
+        const struct slice data = part == SQL_IN_KEY ? s->v[i].key : s->v[i].value;
+
+        if (data.p)
+            count_data(s->arena, &c, data);
+    }
+    if (!type_from_schemas(s, &c, serde, &type, e))
+        return false;
+    sql_part_add_columns(s->arena, s->source, part,
+                         (part == SQL_IN_KEY ? choose_key : choose_value)(s, &c, type));
+    return true;
+}
+
+struct sql_source *sql_source_infer(struct sql_cluster *c, struct arena *a, const char *topic,
+                                    struct sql_error *e)
+{
+    struct sql_source source = {.name = topic, .topic = topic, .is_undeclared = true}, *result = NULL;
+    struct sql_error error = {0}; /* some are passed over */
+    struct arena scratch;
+    struct sample s = {.cluster = c, .arena = &scratch, .source = &source};
+
+    arena_init(&scratch, a->heap, SIZE_MAX);
+    if (read_sample(&s, &error) && infer_part(&s, SQL_IN_KEY, &error) &&
+        infer_part(&s, SQL_IN_VALUE, &error) && sql_source_check(&scratch, &source, &error))
+        result = sql_source_copy(a, &source);
+    else
+        *e = error;
+    arena_drop(&scratch);
+    return result;
+}

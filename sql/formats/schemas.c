@@ -1,0 +1,137 @@
+/* Which schema of the registry a source reads its columns from, and writes its records with. */
+#include "sql/formats/format.h"
+
+bool sql_schema_find(struct sql_cluster *c, struct arena *a, const struct sql_source *source,
+                     enum sql_column_part part, struct sql_schema *out, struct sql_error *e)
+{
+    const int32_t id = sql_part_serde(source, part)->schema_id;
+
+    return id ? sql_registry_by_id(c, id, out, e)
+              : sql_registry_latest(c, sql_part_subject(a, source, part), out, e);
+}
+
+const struct sql_type *sql_schema_type(struct arena *a, const struct sql_schema *schema,
+                                       struct sql_serde *serde, struct slice data, struct sql_error *e)
+{
+    struct sql_coding c = sql_coding_begin(a, serde, NULL);
+
+    c.schema = schema->parsed;
+    c.keeps_case = serde->is_sampled || serde->schema_id;
+    const struct sql_type *type = sql_format_of(sql_serde_for_schema(schema->type))->type_of(&c, data);
+
+    if (data.p && c.message_name)
+        serde->schema_name = arena_str(a, SLICE(c.message_name));
+    if (type && !c.work.exceeded)
+        return type;
+    sql_coding_fail(&c, arena_printf(a, "the schema with the id %d", schema->id), e);
+    return NULL;
+}
+
+static const struct sql_type *type_of_part(struct arena *a, const struct sql_source *source,
+                                           enum sql_column_part part)
+{
+    return sql_part_type(a, sql_part_serde(source, part), sql_part_fields(a, source, part, NULL));
+}
+
+const struct schema *sql_schema_make(struct arena *a, const struct sql_source *source,
+                                     enum sql_column_part part, struct sql_error *e)
+{
+    struct bytes text = {.heap = a->heap};
+    struct sql_coding c = sql_coding_begin(a, sql_part_serde(source, part), &text);
+    const struct sql_format *format = sql_format_of(c.serde->kind);
+
+    format->print_schema(&c, type_of_part(a, source, part));
+    const struct schema *schema = c.why ? NULL
+                                        : schema_parse(&c.work, format->schema_type,
+                                                       &(struct schema_source){.text = bytes_slice(&text)});
+
+    if (!schema)
+        sql_fail(e, "the %s of %s can't have the format %s: %s", sql_part_name(part), source->name,
+                 format->name, c.why ?: schema_why(&c.work));
+    bytes_drop(&text);
+    return schema;
+}
+
+static bool covers(const struct sql_type *whole, const struct sql_shape *shape)
+{
+    int n_found = 0;
+
+    if (whole->kind != shape->kind)
+        return whole->kind == SQL_BIGINT && shape->kind == SQL_INTEGER;
+    for (int i = 0; i < whole->fields.n; i++) {
+        const struct sql_member *m = sql_shape_find(shape, SLICE(whole->fields.v[i].name));
+
+        n_found += m && covers(whole->fields.v[i].type, m->shape);
+    }
+    return n_found == shape->n_members && (!whole->element || covers(whole->element, shape->element));
+}
+
+bool sql_type_covers(struct arena *a, const struct sql_type *whole, const struct sql_type *type)
+{
+    return covers(whole, sql_shape_new(a, type));
+}
+
+static bool add_schema(struct sql_cluster *c, struct arena *a, const struct sql_source *source,
+                       enum sql_column_part part, int32_t *id, struct sql_error *e)
+{
+    const enum schema_type type = sql_format_of(sql_part_serde(source, part)->kind)->schema_type;
+    const struct schema *schema = sql_schema_make(a, source, part, e);
+    struct schema_work work = schema_work_begin(a, 0);
+    struct bytes text = {.heap = a->heap};
+    struct sql_schema added = {0};
+    const bool ok =
+        schema &&
+        (schema->format->print(&work, schema, SCHEMA_CANONICAL, &text) ||
+         sql_fail(e, "the schema is too large")) &&
+        sql_registry_add(c, sql_part_subject(a, source, part), type, bytes_slice(&text), &added, e);
+
+    bytes_drop(&text);
+    *id = added.id;
+    return ok;
+}
+
+/* A query's result has a schema of its own. Other topics keep theirs, if it has room for the columns. */
+bool sql_schema_for_writing(struct sql_cluster *c, struct arena *a, const struct sql_source *source,
+                            enum sql_column_part part, int32_t *id, struct sql_error *e)
+{
+    struct sql_serde serde = *sql_part_serde(source, part);
+    struct sql_schema newest = {0};
+
+    if ((*id = serde.schema_id))
+        return true;
+    if (!source->is_derived && !sql_schema_find(c, a, source, part, &newest, e))
+        return false;
+    if (newest.parsed && sql_serde_for_schema(newest.type) == serde.kind) {
+        *id = serde.schema_id = newest.id;
+        const struct sql_type *whole = sql_schema_type(a, &newest, &serde, SLICE_NULL, e);
+
+        if (whole && sql_type_covers(a, whole, type_of_part(a, source, part)))
+            return true;
+    }
+    return add_schema(c, a, source, part, id, e);
+}
+
+static bool register_part(struct sql_cluster *c, struct arena *a, const struct sql_source *source,
+                          enum sql_column_part part, struct sql_error *e)
+{
+    const struct sql_serde *serde = sql_part_serde(source, part);
+    struct sql_schema newest = {0};
+    int32_t id;
+
+    if (!sql_format_of(serde->kind)->uses_registry || sql_part_fields(a, source, part, NULL).n == 0 ||
+        (serde->is_sampled && !source->is_derived))
+        return true;
+    if (!source->is_derived && !sql_registry_latest(c, sql_part_subject(a, source, part), &newest, e))
+        return false;
+    if (newest.parsed)
+        return true;
+    if (serde->schema_id)
+        return sql_registry_add_id(c, sql_part_subject(a, source, part), serde->schema_id, e);
+    return add_schema(c, a, source, part, &id, e);
+}
+
+bool sql_source_register(struct sql_cluster *c, struct arena *a, const struct sql_source *source,
+                         struct sql_error *e)
+{
+    return register_part(c, a, source, SQL_IN_KEY, e) && register_part(c, a, source, SQL_IN_VALUE, e);
+}

@@ -1,0 +1,179 @@
+/* Push queries. Their state is in a temporary file, and ends with them. They wait for an unavailable cluster. */
+#include "sql/running/driver.h"
+#include <inttypes.h>
+
+#define STATE_PAGES_MAX "2097152" /* 8 GiB */
+
+enum { WAIT_MS = 100, PACE_MS = 2, FLUSH_MS = 250, RETRY_MS = 500, NOTICE_MS = 10000 };
+
+struct push {
+    struct sql_driver driver;
+    struct sql_cluster *cluster;
+    struct sql_output *output;
+    struct arena arena;
+    struct sql_context context;
+    sqlite3 *db;
+    int64_t limit;
+    bool is_live; /* it has caught up once */
+    int64_t flush_due_ms, notice_due_ms;
+    struct sql_counts noticed;
+    struct sql_error first_misfit, first_failure; /* since the last notices */
+};
+
+static bool has_reached_limit(const struct push *p)
+{
+    return p->driver.counts.written == p->limit;
+}
+
+static bool on_change(struct sql_flow_output *o, const struct sql_change *change, struct sql_error *e)
+{
+    struct push *p = (struct push *)o;
+
+    if (!has_reached_limit(p)) {
+        p->driver.counts.written++;
+        p->output->row(p->output, &(struct sql_row){change->values, change->group, change->is_tombstone});
+    }
+    return !sql_cluster_is_interrupted(p->cluster) || has_reached_limit(p) || sql_fail_interrupted(e);
+}
+
+/* ---- notices ---- */
+
+static void on_problem(struct sql_driver *d, enum sql_problem problem, const char *reason)
+{
+    struct push *p = (struct push *)d;
+    struct sql_error *first = problem == SQL_PROBLEM_EXPRESSION ? &p->first_failure : &p->first_misfit;
+
+    if (problem == SQL_PROBLEM_TIME || first->message[0])
+        return;
+    if (d->current)
+        sql_fail(first, "the first at offset %" PRId64 " of %s-%d: %s", d->current->record->offset,
+                 d->current->topic, d->current->record->partition, reason);
+    else
+        sql_fail(first, "the first: %s", reason);
+}
+
+static void give_count(struct push *p, int64_t count, const char *noun, const char *verb, const char *detail)
+{
+    if (count > 0)
+        p->output->notice(p->output, arena_printf(&p->context.scratch, "%" PRId64 " %s%s %s; %s", count, noun,
+                                                  count == 1 ? "" : "s", verb, detail));
+}
+
+static void give_notices(struct push *p)
+{
+    const struct sql_counts *now = &p->driver.counts;
+    const int64_t skipped = now->skipped - p->noticed.skipped, failed = now->failed - p->noticed.failed,
+                  late = now->late - p->noticed.late;
+
+    give_count(p, skipped, "record", "didn't fit", p->first_misfit.message);
+    give_count(p, failed, "expression", "failed", p->first_failure.message);
+    give_count(p, late, "late record", "didn't count in windows that had closed",
+               "a longer GRACE PERIOD keeps them open");
+    if (skipped + failed + late > 0)
+        p->notice_due_ms = sql_cluster_monotonic_ms(p->cluster) + NOTICE_MS;
+    p->noticed = *now;
+    p->first_misfit.message[0] = p->first_failure.message[0] = '\0';
+}
+
+/* ---- running ---- */
+
+static bool show_progress(struct push *p, bool has_caught_up, struct sql_error *e)
+{
+    const int64_t read = p->driver.counts.read;
+
+    if (has_caught_up || sql_cluster_monotonic_ms(p->cluster) >= p->flush_due_ms) {
+        if (!sql_driver_flush(&p->driver, e))
+            return false;
+        p->flush_due_ms = sql_cluster_monotonic_ms(p->cluster) + FLUSH_MS;
+    }
+    p->is_live |= has_caught_up;
+    p->output->progress(
+        p->output, &(struct sql_progress){read, p->is_live ? -1 : read + sql_merge_lag(p->driver.merge)});
+    if (p->is_live && sql_cluster_monotonic_ms(p->cluster) >= p->notice_due_ms)
+        give_notices(p);
+    return true;
+}
+
+static bool run_steps(struct push *p, struct sql_error *e)
+{
+    enum sql_read read = SQL_READ_RECORD;
+
+    p->flush_due_ms = sql_cluster_monotonic_ms(p->cluster) + FLUSH_MS;
+    while (!has_reached_limit(p)) {
+        const int64_t began_ms = sql_cluster_monotonic_ms(p->cluster), read_before = p->driver.counts.read;
+        const bool was_failing = read == SQL_READ_FAILED;
+
+        read = sql_driver_step(&p->driver, e);
+        if (read == SQL_READ_FAILED && (!e->retriable || p->driver.flow_has_failed))
+            return has_reached_limit(p);
+        if (read == SQL_READ_FAILED && !was_failing)
+            p->output->notice(p->output, arena_printf(&p->context.scratch, "%s; trying again", e->message));
+        if (!show_progress(p, read == SQL_READ_CAUGHT_UP, e))
+            return false;
+        if (read == SQL_READ_RECORD || has_reached_limit(p))
+            continue;
+        if (read == SQL_READ_FAILED)
+            sql_cluster_sleep_until(p->cluster, began_ms + RETRY_MS);
+        else if (read == SQL_READ_CAUGHT_UP && p->driver.counts.read > read_before)
+            sql_cluster_sleep_until(p->cluster, began_ms + PACE_MS);
+        else
+            sql_cluster_wait(p->cluster, WAIT_MS);
+    }
+    return true;
+}
+
+static bool open_push(struct push *p, const struct properties *settings, struct sql_error *e)
+{
+    const struct sql_plan *plan = p->driver.plan;
+    struct sql_positions *starts = arena_alloc(&p->arena, plan->inputs.n * sizeof(*starts));
+
+    for (int i = 0; sql_starts_at_end(settings) && i < plan->inputs.n; i++) {
+        const struct sql_source *source = plan->inputs.v[i].source;
+        struct sql_offsets ends = {0};
+
+        if (!source->is_table &&
+            !sql_cluster_list_offsets(p->cluster, &p->arena, source->topic, SQL_LAST_STABLE, &ends, e))
+            return false;
+        for (int k = 0; k < ends.n; k++)
+            *vector_add(&p->arena, &starts[i]) =
+                (struct sql_position){.next_offset = ends.v[k], .last_offset = -1};
+    }
+    if (sqlite3_open_v2("", &p->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, NULL) ||
+        sqlite3_exec(p->db,
+                     "PRAGMA journal_mode = OFF; PRAGMA max_page_count = " STATE_PAGES_MAX
+                     ";" SQL_STATE_SCHEMA "; BEGIN",
+                     NULL, NULL, NULL))
+        return sql_fail(e, "can't keep the state in a temporary file: %s", sqlite3_errmsg(p->db));
+    return sql_driver_open(&p->driver, p->db, starts, settings, e);
+}
+
+bool sql_push_run(const struct sql_runner *r, const struct sql_select *select, struct sql_resolver *resolver,
+                  const struct properties *settings, struct sql_error *e)
+{
+    struct push p = {.driver = {.output.change = on_change, .problem = on_problem, .runner = r},
+                     .cluster = r->cluster,
+                     .output = r->output,
+                     .limit = select->limit};
+
+    arena_init(&p.arena, r->heap, SIZE_MAX);
+    sql_context_init(&p.context, &p.arena, sql_cluster_wall_ms(r->cluster), sql_cluster_random(r->cluster));
+    p.driver.plan = sql_plan_query(&p.context, select, resolver, SQL_FOR_CLIENT, e);
+
+    bool ok = p.driver.plan && open_push(&p, settings, e);
+
+    if (ok) {
+        const struct sql_plan *plan = p.driver.plan;
+        const struct sql_result result = {plan->shown.v, plan->shown.n, .is_continuous = true,
+                                          .is_table = plan->result.is_table};
+
+        r->output->begin(r->output, &result);
+        ok = run_steps(&p, e);
+        r->output->end(r->output);
+        give_notices(&p);
+    }
+    sql_driver_close(&p.driver);
+    sqlite3_close_v2(p.db);
+    sql_context_drop(&p.context);
+    arena_drop(&p.arena);
+    return ok;
+}

@@ -1,0 +1,164 @@
+/* Turns changes into records that their topic accepts. */
+#include "sql/running/sink.h"
+#include "base/text/text.h"
+#include <sys/param.h>
+
+enum {
+    DEFAULT_BATCH_BYTES = 1048588, /* Kafka's */
+    WRITER_BYTES_MAX = 32 << 20,
+    FRAMING_BYTES = 100, /* of a batch with one record, at most */
+    HEADER_FRAMING_BYTES = 10,
+    DELIVERY_MS = 60000, /* a record ages on its way to the broker */
+};
+
+static int64_t get_limit(const struct properties *settings, const char *name, int64_t otherwise)
+{
+    int64_t limit;
+
+    return slice_int(SLICE(properties_get(settings, name) ?: ""), 0, INT64_MAX, &limit) ? limit : otherwise;
+}
+
+/* For a user who may not read them, the topic has the defaults. */
+static bool read_limits(struct sql_sink *s, struct sql_cluster *c, struct sql_error *e)
+{
+    struct properties settings = {0};
+
+    if (!sql_cluster_topic_settings(c, s->source->topic, &s->scratch, &settings, e) && !e->is_denied)
+        return false;
+
+    const char *policy = properties_get(&settings, "cleanup.policy");
+    const bool sets_time =
+        strcmp(properties_get(&settings, "message.timestamp.type") ?: "", "LogAppendTime") == 0;
+
+    s->needs_key = policy ? strstr(policy, "compact") != NULL : s->source->is_table;
+    s->batch_bytes_max = get_limit(&settings, "max.message.bytes", DEFAULT_BATCH_BYTES);
+    if (s->batch_bytes_max > WRITER_BYTES_MAX)
+        s->batch_bytes_max = WRITER_BYTES_MAX;
+    s->before_ms_max =
+        sets_time ? INT64_MAX : get_limit(&settings, "message.timestamp.before.max.ms", INT64_MAX);
+    s->after_ms_max =
+        sets_time ? INT64_MAX : get_limit(&settings, "message.timestamp.after.max.ms", INT64_MAX);
+    return true;
+}
+
+/* The columns of INSERT INTO may be narrower than those of its stream. */
+static bool match_columns(struct sql_sink *s, struct sql_error *e)
+{
+    const struct sql_plan *plan = s->driver->plan;
+    const struct sql_columns *from = &plan->result.columns, *to = &s->source->columns;
+    bool fits = from->n == to->n, is_same = true;
+
+    for (int i = 0; fits && i < to->n; i++) {
+        fits = sql_can_cast(from->v[i].field.type, to->v[i].field.type);
+        is_same &= sql_type_equal(from->v[i].field.type, to->v[i].field.type);
+    }
+    if (!is_same)
+        s->values = arena_alloc(plan->context->arena, to->n * sizeof(*s->values));
+    return fits || sql_fail(e, "the query's columns don't fit those of %s", s->source->name);
+}
+
+bool sql_sink_open(struct sql_sink *s, const struct sql_source *source, struct sql_driver *driver,
+                   struct sql_error *e)
+{
+    const struct sql_runner *r = driver->runner;
+
+    *s = (struct sql_sink){
+        .source = source, .driver = driver, .encoder = sql_encoder_new(r->heap, r->cluster, source)};
+    arena_init(&s->scratch, r->heap, SIZE_MAX);
+    if (!match_columns(s, e) || !sql_cluster_count_partitions(r->cluster, source->topic, &s->partitions, e))
+        return false;
+    if (s->partitions > 0)
+        return read_limits(s, r->cluster, e);
+    sql_fail(e, "there is no topic %s for the results", source->topic);
+    e->retriable = true; /* this broker may not know a new topic yet */
+    return false;
+}
+
+void sql_sink_close(struct sql_sink *s)
+{
+    sql_encoder_drop(s->encoder);
+    arena_drop(&s->scratch);
+}
+
+static bool encode_change(struct sql_sink *s, struct sql_change change, struct sql_record *out,
+                          struct sql_error *e)
+{
+    const struct sql_columns *from = &s->driver->plan->result.columns, *to = &s->source->columns;
+
+    if (s->values) {
+        arena_reset(&s->scratch);
+        for (int i = 0; i < to->n; i++)
+            if (!sql_value_cast(&s->scratch, &change.values[i], from->v[i].field.type, to->v[i].field.type,
+                                &s->values[i], e))
+                return false;
+        change.values = s->values;
+    }
+    return sql_encode(s->encoder, &change, out, e);
+}
+
+/* NULL: the topic accepts it. */
+static const char *find_refusal(const struct sql_sink *s, const struct sql_record *r)
+{
+    size_t bytes = FRAMING_BYTES + r->key.len + r->value.len;
+
+    for (int i = 0; i < r->n_headers; i++)
+        bytes += HEADER_FRAMING_BYTES + r->headers[i].name.len + r->headers[i].value.len;
+    if (bytes > (size_t)s->batch_bytes_max)
+        return "the result is too large for the max.message.bytes of its topic";
+    if (s->needs_key && !r->key.p)
+        return "the result has no key, and its topic is compacted";
+    return NULL;
+}
+
+/* A group or a joined row keeps its newest time. So leaving a result out for its time would lose all later ones of its key, too. */
+static void fit_time(const struct sql_sink *s, struct sql_record *r)
+{
+    const int64_t now_ms = s->driver->plan->context->now_ms;
+    const int64_t oldest_ms = MAX(now_ms - s->before_ms_max + MIN(s->before_ms_max / 2, DELIVERY_MS), 0);
+
+    if (r->timestamp < oldest_ms) {
+        r->timestamp = oldest_ms;
+        s->driver->problem(
+            s->driver, SQL_PROBLEM_TIME,
+            "a result got a later time, to fit the message.timestamp.before.max.ms of its topic");
+    } else if (r->timestamp - now_ms > s->after_ms_max) {
+        r->timestamp = now_ms;
+        s->driver->problem(
+            s->driver, SQL_PROBLEM_TIME,
+            "a result got the present time, to fit the message.timestamp.after.max.ms of its topic");
+    }
+}
+
+bool sql_sink_write(struct sql_sink *s, struct sql_writer *writer, const struct sql_change *change,
+                    struct sql_error *e)
+{
+    const struct sql_merged *cause = s->driver->current;
+    struct sql_record record;
+    const char *refusal;
+
+    if (!encode_change(s, *change, &record, e)) {
+        if (!sql_is_misfit(e))
+            return false;
+        sql_driver_add_problem(s->driver, SQL_PROBLEM_ENCODING, e->message);
+        return true;
+    }
+    if (cause && !s->source->is_table) { /* a group's row comes from many records */
+        record.headers = cause->record->headers;
+        record.n_headers = cause->record->n_headers;
+        if (cause->record->has_unreadable_headers)
+            sql_driver_add_problem(
+                s->driver, SQL_PROBLEM_EXPRESSION,
+                "the record has more headers than can be read, so they are left out of its result");
+    }
+    if ((refusal = find_refusal(s, &record))) {
+        sql_driver_add_problem(s->driver, SQL_PROBLEM_WRITING, refusal);
+        return true;
+    }
+    fit_time(s, &record);
+    if (record.key.p)
+        record.partition = sql_partition_of_key(record.key, s->partitions);
+    else
+        record.partition = cause ? cause->record->partition % s->partitions : 0;
+    s->driver->counts.written++;
+    return sql_writer_send(writer, s->source->topic, &record, e);
+}

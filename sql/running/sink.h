@@ -1,0 +1,27 @@
+/* Turns the changes of a persistent query into records of its topic.
+ *
+ * Always: a record that the topic would refuse isn't sent, because it would fail each transaction. It is a problem of the driver instead.
+ *         A time that the topic would refuse is changed, and costs no result.
+ *         A key's partition is the one that Java's producer chooses. A result without a key follows its input's partition, and so its order. */
+#pragma once
+#include "sql/running/driver.h"
+
+struct sql_sink {
+    const struct sql_source *source;
+    struct sql_driver *driver;
+    struct sql_encoder *encoder;
+    struct sql_value *values; /* NULL: the query's columns have the topic's types */
+    struct arena scratch;
+    int32_t partitions; /* the caller may lower it */
+
+    /* What the topic accepts. */
+    int64_t batch_bytes_max, before_ms_max, after_ms_max;
+    bool needs_key;
+};
+
+/* The sink is zeroed, and the driver has its plan. */
+bool sql_sink_open(struct sql_sink *s, const struct sql_source *source, struct sql_driver *driver,
+                   struct sql_error *e);
+void sql_sink_close(struct sql_sink *s); /* also after an error */
+bool sql_sink_write(struct sql_sink *s, struct sql_writer *writer, const struct sql_change *change,
+                    struct sql_error *e);

@@ -1,0 +1,515 @@
+/* The topic has one partition, with these records (version 2):
+ *
+ *   key           value
+ *   #owner        when the process started, as 15 digits of milliseconds; a blank; 16 random hex digits
+ *   #checkpoint   the version; a blank; the sum of hash_row() over all rows, as 16 hex digits
+ *   a row's key   its value. Null: the row was deleted
+ *
+ * The file has the table `state`, and the table `checkpoint` with the offset of the last checkpoint that it contains. */
+#include "sql/running/store.h"
+#include "base/compression/codec.h"
+#include "base/text/text.h"
+#include "sql/common/state_dir.h"
+#include "sql/flow/flow.h"
+#include <errno.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#define OWNER_KEY      "#owner"
+#define CHECKPOINT_KEY "#checkpoint"
+#define VERSION        "2"
+
+/* What weir 0.2.0 wrote. */
+#define OLD_VERSION   "1"
+#define OLD_FIRST_KEY "#definition"
+
+enum { WAIT_MS = 100, LOCK_TIMEOUT_MS = 3000 };
+
+struct checkpoint {
+    char text[32];
+};
+
+static struct checkpoint format_checkpoint(uint64_t checksum)
+{
+    struct checkpoint c;
+
+    snprintf(c.text, sizeof(c.text), VERSION " %016" PRIx64, checksum);
+    return c;
+}
+
+bool sql_store_fail_for_good(const struct sql_store *s, struct sql_error *e, const char *fmt, ...)
+{
+    va_list args;
+
+    va_start(args, fmt);
+    vsnprintf(e->message, sizeof(e->message), fmt, args);
+    va_end(args);
+    return sql_fail(e, "%s. %s", e->message, s->advice);
+}
+
+static bool fail_old_state(const struct sql_store *s, struct sql_error *e)
+{
+    return sql_store_fail_for_good(s, e,
+                                   "weir 0.2.0 has written this query's state, and this version can't "
+                                   "continue it. Keep running it with 0.2.0, or write to another topic");
+}
+
+/* ---- the topic ---- */
+
+bool sql_store_create_topic(struct sql_cluster *cluster, struct arena *a, const char *topic,
+                            const char *results_topic, struct sql_error *e)
+{
+    /* The newest segment is never compacted, so its size adds to the time of a restore. */
+    struct property settings[] = {{.name = "cleanup.policy", .value = "compact"},
+                                  {.name = "segment.bytes", .value = "8388608"},
+                                  {.name = "max.message.bytes", .value = "8388608"}};
+
+    return sql_cluster_create_own_topic(cluster, a, topic, results_topic,
+                                        &(struct properties){.v = settings, .n = 3}, e);
+}
+
+bool sql_store_peek(struct sql_store *s, struct arena *a, const char *key, const char **value,
+                    struct sql_error *e)
+{
+    struct sql_reader *reader;
+    struct sql_record record;
+    enum sql_read read;
+    int32_t partitions;
+
+    *value = NULL;
+    if (!sql_cluster_count_partitions(s->cluster, s->topic, &partitions, e))
+        return false;
+    if (partitions == 0)
+        return true;
+    if (!(reader = sql_reader_open_whole(s->cluster, s->topic, e)))
+        return false;
+    do
+        read = sql_read_record(s->cluster, reader, &record, e);
+    while (read == SQL_READ_RECORD && slice_is(record.key, OWNER_KEY));
+    if (read == SQL_READ_RECORD && slice_is(record.key, key))
+        *value = arena_str(a, record.value);
+
+    const bool is_old = read == SQL_READ_RECORD && slice_is(record.key, OLD_FIRST_KEY);
+
+    sql_reader_close(reader);
+    return is_old ? fail_old_state(s, e) : read != SQL_READ_FAILED;
+}
+
+static bool send_record(struct sql_store *s, struct slice key, struct slice value, struct sql_error *e)
+{
+    const struct sql_record record = {.partition = 0, .timestamp = -1, .key = key, .value = value};
+
+    return sql_writer_send(s->writer, s->topic, &record, e);
+}
+
+static bool fail_deleted(const struct sql_store *s, struct sql_error *e)
+{
+    return sql_store_fail_for_good(s, e, "the topic of the state was deleted");
+}
+
+/* Ends the Kafka transaction with this record, and sets *offset to its offset. */
+static bool commit_with_record(struct sql_store *s, const char *key, const char *value, int64_t *offset,
+                               struct sql_error *e)
+{
+    if (!send_record(s, SLICE(key), SLICE(value), e) || !sql_writer_commit(s->writer, e))
+        return false;
+    *offset = sql_writer_last_written(s->writer).offset;
+    if (*offset < 0) { /* a broker may answer a repeated request without the offset */
+        sql_fail(e, "the broker hasn't reported the offset of a record of %s", s->topic);
+        e->retriable = true;
+        return false;
+    }
+    if (*offset < s->unseen_offset)
+        return fail_deleted(s, e);
+    s->unseen_offset = *offset + 2; /* the commit marker follows the record */
+    return true;
+}
+
+/* ---- SQLite ---- */
+
+void sql_configure_sqlite(void)
+{
+    (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
+}
+
+static bool fail_file(struct sql_store *s, struct sql_error *e)
+{
+    sql_fail(e, "can't keep the state in %s: %s", s->directory ? s->directory : "a temporary file",
+             sqlite3_errmsg(s->db));
+    e->retriable = true;
+    return false;
+}
+
+static bool execute(struct sql_store *s, const char *sql, struct sql_error *e)
+{
+    return sqlite3_exec(s->db, sql, NULL, NULL, NULL) == SQLITE_OK || fail_file(s, e);
+}
+
+static bool prepare(struct sql_store *s, const char *sql, sqlite3_stmt **out, struct sql_error *e)
+{
+    return sqlite3_prepare_v2(s->db, sql, -1, out, NULL) == SQLITE_OK || fail_file(s, e);
+}
+
+/* Fails if the statement's last step has failed. */
+static bool finalize(struct sql_store *s, sqlite3_stmt *statement, struct sql_error *e)
+{
+    return sqlite3_finalize(statement) == SQLITE_OK || fail_file(s, e);
+}
+
+static void bind_bytes(sqlite3_stmt *statement, int index, struct slice bytes)
+{
+    sqlite3_bind_blob64(statement, index, bytes.p ? (void *)bytes.p : "", bytes.len, SQLITE_STATIC);
+}
+
+static struct slice get_bytes(sqlite3_value *value)
+{
+    const void *p = sqlite3_value_blob(value);
+
+    return slice_of(p ? p : "", sqlite3_value_bytes(value));
+}
+
+static struct slice get_column(sqlite3_stmt *statement, int index)
+{
+    return get_bytes(sqlite3_column_value(statement, index));
+}
+
+/* The shift keeps the sum from staying the same if two rows swap their values. NULL as the value means that there is no row. */
+static uint64_t hash_row(sqlite3_value *key, sqlite3_value *value)
+{
+    uint64_t hash = 0;
+
+    for (int i = 0; i < 2 && sqlite3_value_type(value) != SQLITE_NULL; i++) {
+        hash = (hash ^ xxh3_64(get_bytes(i == 0 ? key : value))) * 0x9e3779b97f4a7c15u;
+        hash ^= hash >> 32;
+    }
+    return hash;
+}
+
+/* add_to_checksum(key, value) */
+static void add_to_checksum(sqlite3_context *context, int n, sqlite3_value **arguments)
+{
+    struct sql_store *s = sqlite3_user_data(context);
+
+    s->checksum += hash_row(arguments[0], arguments[1]);
+}
+
+/* send_change(key, old value, new value). A flow caches its rows, so it seldom writes one twice in a transaction. */
+static void send_change(sqlite3_context *context, int n, sqlite3_value **arguments)
+{
+    struct sql_store *s = sqlite3_user_data(context);
+    const bool is_deleted = sqlite3_value_type(arguments[2]) == SQLITE_NULL;
+
+    s->checksum += hash_row(arguments[0], arguments[2]) - hash_row(arguments[0], arguments[1]);
+    s->has_changes = true;
+    s->has_failed =
+        s->has_failed || !send_record(s, get_bytes(arguments[0]),
+                                      is_deleted ? SLICE_NULL : get_bytes(arguments[2]), &s->failure);
+}
+
+static const char track_changes[] =
+    "PRAGMA recursive_triggers = ON;" /* so that REPLACE counts as a deletion, too */
+    "CREATE TEMP TRIGGER inserted AFTER INSERT ON state BEGIN SELECT send_change(new.key, NULL, new.value); "
+    "END;"
+    "CREATE TEMP TRIGGER updated AFTER UPDATE ON state BEGIN SELECT send_change(new.key, old.value, "
+    "new.value); END;"
+    "CREATE TEMP TRIGGER deleted AFTER DELETE ON state BEGIN SELECT send_change(old.key, old.value, NULL); "
+    "END;";
+
+static void close_file(struct sql_store *s)
+{
+    sqlite3_close_v2(s->db);
+    s->db = NULL;
+}
+
+/* Locks the file, and begins a transaction. Because of invariant 3, nothing has to be synced. */
+static bool open_file(struct sql_store *s, const char *path, struct sql_error *e)
+{
+    close_file(s);
+    if (sqlite3_open_v2(path, &s->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, NULL))
+        return fail_file(s, e);
+    sqlite3_create_function(s->db, "add_to_checksum", 2, SQLITE_UTF8, s, add_to_checksum, NULL, NULL);
+    sqlite3_create_function(s->db, "send_change", 3, SQLITE_UTF8, s, send_change, NULL, NULL);
+    return execute(s,
+                   "PRAGMA locking_mode = EXCLUSIVE; PRAGMA synchronous = OFF; PRAGMA journal_mode = WAL;"
+                   "PRAGMA journal_size_limit = 16000000; PRAGMA cache_size = -4000; BEGIN EXCLUSIVE",
+                   e);
+}
+
+static bool commit_file(struct sql_store *s, int64_t checkpoint_offset, struct sql_error *e)
+{
+    char sql[128];
+
+    snprintf(sql, sizeof(sql), "UPDATE checkpoint SET offset = %" PRId64 "; COMMIT; BEGIN",
+             checkpoint_offset);
+    s->has_changes = false;
+    return execute(s, sql, e);
+}
+
+bool sql_store_get(struct sql_store *s, struct arena *a, const char *key, const char **value,
+                   struct sql_error *e)
+{
+    sqlite3_stmt *select;
+
+    if (!prepare(s, "SELECT value FROM state WHERE key = ?", &select, e))
+        return false;
+    bind_bytes(select, 1, SLICE(key));
+    *value = sqlite3_step(select) == SQLITE_ROW ? arena_str(a, get_column(select, 0)) : NULL;
+    return finalize(s, select, e);
+}
+
+bool sql_store_put(struct sql_store *s, const char *key, const char *value, struct sql_error *e)
+{
+    sqlite3_stmt *replace;
+
+    if (!prepare(s, "INSERT INTO state VALUES (?1, ?2) ON CONFLICT DO UPDATE SET value = ?2", &replace, e))
+        return false;
+    bind_bytes(replace, 1, SLICE(key));
+    bind_bytes(replace, 2, SLICE(value));
+    sqlite3_step(replace);
+    return finalize(s, replace, e);
+}
+
+/* ---- committing ---- */
+
+bool sql_store_has_changes(const struct sql_store *s)
+{
+    return s->has_changes;
+}
+
+bool sql_store_commit(struct sql_store *s, struct sql_error *e)
+{
+    const struct checkpoint checkpoint = format_checkpoint(s->checksum);
+    int64_t offset;
+
+    if (s->has_failed)
+        *e = s->failure;
+    return !s->has_failed && commit_with_record(s, CHECKPOINT_KEY, checkpoint.text, &offset, e) &&
+           commit_file(s, offset, e);
+}
+
+/* ---- the owner ---- */
+
+struct sql_owner sql_owner_new(struct sql_cluster *cluster)
+{
+    struct sql_owner owner;
+
+    snprintf(owner.text, sizeof(owner.text), "%015" PRId64 " %016" PRIx64, sql_cluster_wall_ms(cluster),
+             sql_cluster_random(cluster));
+    return owner;
+}
+
+static bool fail_contested(struct sql_store *s, struct sql_error *e)
+{
+    sql_fail(e, "another process writes to %s, too", s->topic);
+    e->retriable = true;
+    return false;
+}
+
+/* Waits for the next record of the topic. Fails at the owner record of a successor (invariant 5). */
+static enum sql_read read_record(struct sql_store *s, struct sql_reader *reader, struct sql_record *record,
+                                 struct sql_error *e)
+{
+    const enum sql_read read = sql_read_record(s->cluster, reader, record, e);
+
+    if (read == SQL_READ_RECORD && !s->is_assigned && slice_is(record->key, OWNER_KEY) &&
+        record->offset > s->first_owner_offset && slice_cmp(record->value, SLICE(s->owner.text)) > 0) {
+        s->has_successor = true;
+        sql_fail(e, "another process has taken this query over, so this process is fenced and stops");
+        return SQL_READ_FAILED;
+    }
+    return read;
+}
+
+bool sql_store_check_owner(struct sql_store *s, struct sql_error *e)
+{
+    struct sql_range range = {.start = s->unseen_offset};
+    struct sql_record record;
+    enum sql_read read = SQL_READ_FAILED;
+    bool is_contested = false;
+
+    if (!sql_cluster_find_offsets(s->cluster, s->topic, 1, SQL_LAST_STABLE, &range.end, e))
+        return false;
+    if (range.end <= range.start)
+        return true;
+
+    struct sql_reader *reader = sql_reader_open(s->cluster, s->topic, &range, 1, e);
+
+    while (reader && (read = read_record(s, reader, &record, e)) == SQL_READ_RECORD)
+        is_contested |= slice_is(record.key, OWNER_KEY);
+    sql_reader_close(reader);
+    if (read == SQL_READ_FAILED)
+        return false;
+    s->unseen_offset = range.end;
+    return !s->writer || !is_contested || fail_contested(s, e);
+}
+
+static bool become_owner(struct sql_store *s, int64_t *offset, struct sql_error *e)
+{
+    int32_t partitions;
+
+    if (!sql_cluster_count_partitions(s->cluster, s->topic, &partitions, e))
+        return false;
+    if (partitions == 0) {
+        fail_deleted(s, e);
+        e->retriable = !s->was_owner; /* this broker may not know a new topic yet */
+        return false;
+    }
+    if (s->was_owner && !s->is_assigned && !sql_store_check_owner(s, e))
+        return false;
+    s->writer = sql_writer_open_limited(s->cluster, s->topic, s->batch_bytes, e);
+    if (!s->writer || !commit_with_record(s, OWNER_KEY, s->owner.text, offset, e))
+        return false;
+    if (!s->was_owner)
+        s->first_owner_offset = *offset;
+    s->was_owner = true;
+    return true;
+}
+
+/* ---- restoring ---- */
+
+struct restore {
+    struct sql_store *store;
+    char path[PATH_MAX]; /* empty: a temporary file */
+    int64_t log_start, owner_offset;
+    struct checkpoint checkpoint; /* the last one that was read */
+    int64_t checkpoint_offset;    /* -1: none */
+    bool agrees;                  /* the file has the checksum of that checkpoint */
+    sqlite3_stmt *replace, *erase;
+};
+
+/* A record that we haven't written needs no check here, because it changes the checksum. */
+static bool apply_record(struct restore *r, const struct sql_record *record, struct sql_error *e)
+{
+    sqlite3_stmt *change = record->value.p ? r->replace : r->erase;
+
+    if (slice_is(record->key, OWNER_KEY))
+        return true;
+    if (slice_is(record->key, CHECKPOINT_KEY)) {
+        if (slice_starts_with(record->value, OLD_VERSION " "))
+            return fail_old_state(r->store, e);
+        if (!slice_starts_with(record->value, VERSION " "))
+            return sql_fail(e, "a newer version of weir has written the topic %s; use that version",
+                            r->store->topic);
+        snprintf(r->checkpoint.text, sizeof(r->checkpoint.text), "%.*s", (int)record->value.len,
+                 record->value.p);
+        r->checkpoint_offset = record->offset;
+        return true;
+    }
+    bind_bytes(change, 1, record->key);
+    if (record->value.p)
+        bind_bytes(change, 2, record->value);
+    sqlite3_step(change);
+    return sqlite3_reset(change) == SQLITE_OK || fail_file(r->store, e);
+}
+
+/* Applies the records from `start` up to the owner record, and sets r->agrees. */
+static bool apply_records(struct restore *r, int64_t start, struct sql_error *e)
+{
+    struct sql_store *s = r->store;
+    struct sql_reader *reader =
+        sql_reader_open(s->cluster, s->topic, &(struct sql_range){0, start, SQL_NO_END}, 1, e);
+    struct sql_record record = {.offset = -1};
+    bool ok = reader && prepare(s, "REPLACE INTO state VALUES (?, ?)", &r->replace, e) &&
+              prepare(s, "DELETE FROM state WHERE key = ?", &r->erase, e);
+
+    r->checkpoint = format_checkpoint(0);
+    r->checkpoint_offset = -1;
+    while (ok && record.offset < r->owner_offset)
+        ok = read_record(s, reader, &record, e) == SQL_READ_RECORD && apply_record(r, &record, e);
+    sql_reader_close(reader);
+    sqlite3_finalize(r->replace);
+    sqlite3_finalize(r->erase);
+    r->replace = r->erase = NULL;
+    if (ok && record.offset > r->owner_offset) /* compaction has replaced our owner record */
+        return fail_contested(s, e);
+    s->checksum = 0;
+    ok = ok && execute(s, "SELECT add_to_checksum(key, value) FROM state", e);
+    r->agrees = strcmp(r->checkpoint.text, format_checkpoint(s->checksum).text) == 0;
+    return ok;
+}
+
+static bool choose_path(struct restore *r, struct sql_error *e)
+{
+    const struct sql_store *s = r->store;
+
+    if (snprintf(r->path, sizeof(r->path), "%s/%s.db", s->directory, s->topic) >= (int)sizeof(r->path))
+        return sql_fail(e, "the path of the state directory is too long");
+    return sql_make_state_dir(s->directory, e);
+}
+
+/* Opens the file of an earlier run, and returns the offset of its checkpoint, or -1 if the file is of no use. */
+static int64_t open_cache(struct restore *r)
+{
+    struct sql_store *s = r->store;
+    const int64_t deadline_ms = sql_cluster_monotonic_ms(s->cluster) + LOCK_TIMEOUT_MS;
+    struct sql_error ignored;
+    sqlite3_stmt *select = NULL;
+    int64_t offset = -1;
+
+    /* The process that we have fenced unlocks the file when it notices that, unless it hangs. */
+    while (!open_file(s, r->path, &ignored)) {
+        if (sqlite3_errcode(s->db) != SQLITE_BUSY)
+            return -1;
+        if (sql_cluster_monotonic_ms(s->cluster) > deadline_ms || sql_cluster_is_interrupted(s->cluster)) {
+            s->output->notice(s->output,
+                              "another process has locked the state's file; using a temporary file");
+            r->path[0] = '\0';
+            return -1;
+        }
+        sql_cluster_wait(s->cluster, WAIT_MS);
+    }
+    if (prepare(s,
+                "SELECT offset, (SELECT key || value FROM state)" /* fails if a column is missing */
+                " FROM checkpoint, pragma_integrity_check WHERE integrity_check = 'ok' AND NOT EXISTS"
+                " (SELECT 1 FROM state WHERE typeof(key) != 'blob' OR value IS NULL)",
+                &select, &ignored) &&
+        sqlite3_step(select) == SQLITE_ROW)
+        offset = sqlite3_column_int64(select, 0);
+    sqlite3_finalize(select);
+    return offset;
+}
+
+static bool rebuild_file(struct restore *r, struct sql_error *e)
+{
+    struct sql_store *s = r->store;
+
+    close_file(s);
+    if (r->path[0])
+        remove(r->path); /* SQLite discards the write-ahead log of a new file */
+    if (!open_file(s, r->path, e) ||
+        !execute(s, SQL_STATE_SCHEMA "; CREATE TABLE checkpoint AS SELECT -1 AS offset", e) ||
+        !apply_records(r, r->log_start, e))
+        return false;
+    return r->agrees ||
+           sql_store_fail_for_good(
+               s, e,
+               "the state is damaged: its topic has lost records, or another program has written to it");
+}
+
+bool sql_store_open(struct sql_store *s, struct sql_error *e)
+{
+    struct restore r = {.store = s};
+
+    if ((s->directory && !choose_path(&r, e)) || !become_owner(s, &r.owner_offset, e) ||
+        !sql_cluster_find_offsets(s->cluster, s->topic, 1, SQL_LOG_START, &r.log_start, e))
+        return false;
+
+    const int64_t cached = s->directory ? open_cache(&r) : -1;
+
+    if (cached >= r.log_start && cached < r.owner_offset && !apply_records(&r, cached, e))
+        return false;
+    if ((!r.agrees || r.checkpoint_offset < 0) && !rebuild_file(&r, e))
+        return false;
+    return execute(s, track_changes, e) && commit_file(s, r.checkpoint_offset, e);
+}
+
+void sql_store_close(struct sql_store *s)
+{
+    close_file(s);
+    sql_writer_close(s->writer);
+    s->writer = NULL;
+    s->has_failed = false;
+}

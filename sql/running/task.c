@@ -1,0 +1,575 @@
+/* A persistent query. Beside the rows of its flow and of positions.c, its store has these:
+ *
+ *   #first        the definition of its first run. It has a transaction of its own, so that it is the first row of the topic
+ *   #current      the definition of its last run, if it has ever changed
+ *   #layout       the plan's state_layout
+ *   #partitions   how many the topic of the results had at first. A table keeps to these, so that no key moves
+ *   #counts       struct sql_counts, in decimal, with blanks between the numbers */
+#include "sql/running/task.h"
+#include "base/text/text.h"
+#include "sql/running/positions.h"
+#include "sql/running/processing_log.h"
+#include "sql/running/sink.h"
+#include <inttypes.h>
+#include <stdio.h>
+
+#define FIRST_KEY      "#first"
+#define CURRENT_KEY    "#current"
+#define LAYOUT_KEY     "#layout"
+#define PARTITIONS_KEY "#partitions"
+#define COUNTS_KEY     "#counts"
+
+enum {
+    WAIT_MS = 10,
+    BUSY_COMMIT_MS = 1000,
+    OWNER_CHECK_MS = 1000,
+    QUIET_HOLD_MS = 3000,
+    PAUSE_MS = 3000,
+    PROGRESS_REPORT_MS = 1000,
+    NOTICE_MS = 60000,
+    NOTICED_LAG_MIN = 10000,
+    DELAY_MIN_MS = 1000,
+    DELAY_MAX_MS = 16000,
+};
+
+/* From a start to its stop. */
+struct run {
+    struct sql_driver driver;
+    struct sql_store *store;
+    struct arena arena;
+    struct sql_context context;
+    struct sql_sink sink;
+    struct sql_processing_log log;
+    struct sql_positions *saved; /* for each input */
+    struct uuid *topic_ids;      /* likewise, from before the first read */
+    int64_t commit_due_ms, owner_due_ms, lag_notice_due_ms, problem_notice_due_ms;
+    int64_t watched_ms; /* when check_inputs_after_pause() last ran */
+    int64_t stepped_ms; /* when it last read, or started */
+};
+
+struct sql_task {
+    struct sql_runner runner;
+    struct sql_task_options options;
+    const struct sql_definition *definition;
+    struct arena arena, scratch;
+    struct sql_store store;
+    struct run *run; /* NULL: it is stopped */
+
+    struct sql_report report; /* of what is committed; without inputs until that is known */
+    struct sql_error last_error;
+    int64_t reported_ms; /* 0: never */
+    bool has_progressed; /* since then */
+};
+
+static int64_t now_ms(const struct sql_task *t)
+{
+    return sql_cluster_monotonic_ms(t->runner.cluster);
+}
+
+/* ---- reports and notices ---- */
+
+static void note_progress(struct sql_task *t)
+{
+    const struct run *run = t->run;
+
+    t->has_progressed = true;
+    t->report.counts = run->driver.counts;
+    t->report.inputs.n = 0;
+    for (int i = 0; i < t->definition->inputs.n; i++) {
+        struct sql_report_input *input = vector_add(&t->arena, &t->report.inputs);
+
+        input->topic = t->definition->inputs.v[i]->topic;
+        for (int k = 0; k < run->saved[i].n; k++)
+            input->position += run->saved[i].v[k].next_offset;
+    }
+}
+
+/* A task that has never started repeats what the last process has reported. */
+static void inherit_progress(struct sql_task *t)
+{
+    struct sql_reports reports;
+    struct sql_error ignored;
+
+    if (!sql_reports_read(t->runner.cluster, &t->scratch, t->runner.service_id, &reports, &ignored))
+        return;
+
+    const struct sql_report *last = sql_status_find(&reports, t->definition->state_topic);
+
+    t->report.counts = last->counts;
+    for (int i = 0; i < last->inputs.n && i < t->definition->inputs.n; i++)
+        *vector_add(&t->arena, &t->report.inputs) =
+            (struct sql_report_input){t->definition->inputs.v[i]->topic, last->inputs.v[i].position};
+}
+
+void sql_task_report(struct sql_task *t, enum sql_query_state state, const char *error)
+{
+    struct sql_report *r = &t->report;
+    const bool is_news =
+        !t->reported_ms || state != r->state || (error && strcmp(error, r->error ?: "") != 0);
+
+    if (!t->options.reporter || (!t->reported_ms && state == SQL_QUERY_WAITING) ||
+        (!is_news &&
+         now_ms(t) - t->reported_ms < (t->has_progressed ? PROGRESS_REPORT_MS : SQL_REPORT_INTERVAL_MS)))
+        return;
+    if (!t->reported_ms && r->inputs.n == 0)
+        inherit_progress(t);
+    if (state == SQL_QUERY_PAUSED || r->state == SQL_QUERY_PAUSED) /* the reason for a pause ends with it */
+        r->error = NULL;
+    r->state = state;
+    r->time_ms = sql_cluster_wall_ms(t->runner.cluster);
+    r->lag = state == SQL_QUERY_RUNNING ? sql_merge_lag(t->run->driver.merge) : -1;
+    if (error) {
+        sql_fail(&t->last_error, "%s", error);
+        r->error = t->last_error.message;
+        r->error_ms = r->time_ms;
+    }
+    sql_reporter_send(t->options.reporter, r->state_topic, r);
+    t->reported_ms = now_ms(t);
+    t->has_progressed = false;
+}
+
+static void give_notice(struct run *run, const char *text)
+{
+    struct sql_output *output = run->driver.runner->output;
+
+    output->notice(output, arena_printf(&run->context.scratch, "%s: %s", run->log.query->id, text));
+}
+
+static void on_problem(struct sql_driver *d, enum sql_problem problem, const char *reason)
+{
+    struct run *run = (struct run *)d;
+
+    sql_processing_log_add(&run->log, problem, d->current, reason);
+    if (run->context.now_ms < run->problem_notice_due_ms)
+        return;
+    run->problem_notice_due_ms = run->context.now_ms + NOTICE_MS;
+    give_notice(run, arena_printf(&run->context.scratch, "%s%s; the topic %s lists such errors",
+                                  problem == SQL_PROBLEM_EXPRESSION ? "a record was processed with an error: "
+                                  : problem == SQL_PROBLEM_TIME     ? ""
+                                                                    : "a record was skipped: ",
+                                  reason, run->log.topic));
+}
+
+static void notice_lag(struct sql_task *t)
+{
+    const int64_t lag = sql_merge_lag(t->run->driver.merge);
+
+    if (lag >= NOTICED_LAG_MIN)
+        give_notice(t->run, arena_printf(&t->scratch, "about %" PRId64 " records are still to be read", lag));
+    t->run->lag_notice_due_ms = now_ms(t) + NOTICE_MS;
+}
+
+/* ---- the definition ---- */
+
+static const char *advise_deletion(struct arena *a, const char *state_topic, const char *sink_topic)
+{
+    return arena_printf(a, "To start over, delete the topics %s and %s", sink_topic, state_topic);
+}
+
+static const char *advise_restart(const struct sql_definition *d)
+{
+    return sql_is_insert_query(d)
+               ? "To start over, TERMINATE the query, and create it again; its old results stay"
+               : "To start over, DROP its stream or table with DELETE TOPIC, and create it again";
+}
+
+static const struct sql_definition *parse_definition(struct arena *a, const char *text, struct sql_error *e)
+{
+    json_t *saved = json_loads(text, 0, NULL);
+    const struct sql_definition *d = sql_definition_load(a, saved, e);
+
+    json_decref(saved);
+    return d;
+}
+
+static const char *format_definition(struct arena *a, const struct sql_definition *d)
+{
+    struct bytes saved = {.heap = a->heap};
+
+    sql_definition_save(&(struct json){.out = &saved}, NULL, d);
+
+    const char *text = arena_str(a, bytes_slice(&saved));
+
+    bytes_drop(&saved);
+    return text;
+}
+
+bool sql_task_recall(struct sql_cluster *c, struct arena *a, const char *state_topic, const char *sink_topic,
+                     const struct sql_definition **out, struct sql_error *e)
+{
+    struct sql_store store = {
+        .cluster = c, .topic = state_topic, .advice = advise_deletion(a, state_topic, sink_topic)};
+    const char *text;
+
+    *out = NULL;
+    return sql_store_peek(&store, a, FIRST_KEY, &text, e) && (!text || (*out = parse_definition(a, text, e)));
+}
+
+static bool check_change(struct sql_task *t, const struct sql_definition *earlier, struct sql_error *e)
+{
+    struct sql_error why;
+
+    return sql_definition_may_replace(t->runner.heap, earlier, t->definition, &why) ||
+           sql_store_fail_for_good(&t->store, e, "%s. Undo the change, or write to another topic",
+                                   why.message);
+}
+
+/* Most wrong edits are found here, before the process that still runs the query is fenced. */
+static bool prepare_state_topic(struct sql_task *t, struct sql_error *e)
+{
+    const struct sql_definition *d = t->definition, *first;
+
+    if (t->options.is_in_catalog || t->store.was_owner)
+        return true;
+    if (!sql_task_recall(t->runner.cluster, &t->scratch, d->state_topic, d->sink->topic, &first, e))
+        return false;
+    return first ? check_change(t, first, e)
+                 : sql_store_create_topic(t->runner.cluster, &t->scratch, d->state_topic, d->sink->topic, e);
+}
+
+/* Gets a row that never changes. If there is none, it puts *value. */
+static bool settle_row(struct sql_task *t, const char *key, const char **value, struct sql_error *e)
+{
+    const char *stored;
+
+    if (!sql_store_get(&t->store, &t->scratch, key, &stored, e))
+        return false;
+    *value = stored ?: *value;
+    return stored || sql_store_put(&t->store, key, *value, e);
+}
+
+static bool commit_rows(struct sql_task *t, struct sql_error *e)
+{
+    return !sql_store_has_changes(&t->store) || sql_store_commit(&t->store, e);
+}
+
+/* Sets *first to the definition of the first run. */
+static bool settle_definition(struct sql_task *t, const struct sql_definition **first, struct sql_error *e)
+{
+    const char *text = format_definition(&t->scratch, t->definition), *first_text = text, *last_text;
+    const char *layout = t->run->driver.plan->state_layout;
+    const struct sql_definition *last;
+
+    if (!settle_row(t, FIRST_KEY, &first_text, e) || !commit_rows(t, e) ||
+        !(*first = parse_definition(&t->scratch, first_text, e)) ||
+        !sql_store_get(&t->store, &t->scratch, CURRENT_KEY, &last_text, e))
+        return false;
+    if (strcmp(last_text ?: first_text, text) != 0 &&
+        (!(last = parse_definition(&t->scratch, last_text ?: first_text, e)) || !check_change(t, last, e) ||
+         !sql_store_put(&t->store, CURRENT_KEY, text, e)))
+        return false;
+    return settle_row(t, LAYOUT_KEY, &layout, e) &&
+           (strcmp(layout, t->run->driver.plan->state_layout) == 0 ||
+            sql_store_fail_for_good(&t->store, e,
+                                    "another version of weir has stored this query's state in another form"));
+}
+
+/* ---- starting and stopping ---- */
+
+static bool on_change(struct sql_flow_output *o, const struct sql_change *change, struct sql_error *e)
+{
+    struct run *run = (struct run *)o;
+
+    if (sql_cluster_is_interrupted(run->store->cluster)) /* one record may have a million results */
+        return sql_fail_interrupted(e);
+    return sql_sink_write(&run->sink, run->store->writer, change, e);
+}
+
+static bool load_counts(struct sql_task *t, struct sql_error *e)
+{
+    struct sql_counts *c = &t->run->driver.counts;
+    const char *text;
+
+    return sql_store_get(&t->store, &t->scratch, COUNTS_KEY, &text, e) &&
+           (!text ||
+            sscanf(text, "%" SCNd64 " %" SCNd64 " %" SCNd64 " %" SCNd64 " %" SCNd64, &c->read, &c->written,
+                   &c->skipped, &c->failed, &c->late) == 5 ||
+            sql_store_fail_for_good(&t->store, e, "the state has invalid counts"));
+}
+
+/* Checks that the state and the topic of the results belong together. */
+static bool check_results(struct sql_task *t, struct sql_error *e)
+{
+    const char *topic = t->definition->sink->topic, *first;
+    struct sql_offsets starts, ends;
+
+    if (!sql_store_get(&t->store, &t->scratch, FIRST_KEY, &first, e) ||
+        !sql_cluster_list_offsets(t->runner.cluster, &t->scratch, topic, SQL_LOG_START, &starts, e) ||
+        !sql_cluster_list_offsets(t->runner.cluster, &t->scratch, topic, SQL_LAST_STABLE, &ends, e))
+        return false;
+    if (!first && t->options.needs_empty_sink && ends.sum > starts.sum && !sql_is_insert_query(t->definition))
+        return sql_fail(e,
+                        "the topic %s has records already, and %s has no state that belongs to them. Write "
+                        "to another topic, or delete both to start over",
+                        topic, t->store.topic);
+    if (t->run->driver.counts.written > 0 && ends.sum == 0)
+        return sql_store_fail_for_good(&t->store, e, "the topic of the results was deleted");
+    return true;
+}
+
+static bool settle_partitions(struct sql_task *t, struct sql_error *e)
+{
+    struct sql_sink *sink = &t->run->sink;
+    const char *text = arena_printf(&t->scratch, "%d", sink->partitions);
+    int64_t at_first;
+
+    if (!settle_row(t, PARTITIONS_KEY, &text, e))
+        return false;
+    if (sink->source->is_table && slice_int(SLICE(text), 1, sink->partitions, &at_first))
+        sink->partitions = (int32_t)at_first;
+    return true;
+}
+
+static bool check_inputs(struct sql_task *t, const struct sql_positions *positions, struct sql_error *e)
+{
+    for (int i = 0; i < t->definition->inputs.n; i++)
+        if (!sql_positions_check(&t->store, &t->scratch, t->definition->inputs.v[i]->topic, &positions[i], e))
+            return false;
+    return true;
+}
+
+static bool open_inputs(struct sql_task *t, const struct sql_definition *first, struct sql_error *e)
+{
+    struct run *run = t->run;
+    const int n = t->definition->inputs.n;
+    struct sql_positions *starts = arena_alloc(&t->scratch, n * sizeof(*starts));
+
+    run->saved = arena_alloc(&run->arena, n * sizeof(*run->saved));
+    run->topic_ids = arena_alloc(&run->arena, n * sizeof(*run->topic_ids));
+    for (int i = 0; i < n; i++) {
+        if (!sql_positions_load(&t->store, &run->arena, i, &run->saved[i], e) ||
+            !sql_positions_find_id(&t->store, &t->scratch, i, t->definition->inputs.v[i]->topic,
+                                   &run->saved[i], &run->topic_ids[i], e))
+            return false;
+        starts[i] = run->saved[i];
+        for (int k = 0; run->saved[i].n == 0 && k < first->starts.n; k++)
+            if (first->starts.v[k].input == i && first->starts.v[k].at.partition == starts[i].n)
+                *vector_add(&t->scratch, &starts[i]) =
+                    (struct sql_position){.next_offset = first->starts.v[k].at.offset, .last_offset = -1};
+    }
+    return check_inputs(t, starts, e) &&
+           sql_driver_open(&run->driver, t->store.db, starts, &t->definition->settings, e);
+}
+
+static struct run *new_run(struct sql_task *t)
+{
+    const struct sql_runner *r = &t->runner;
+    struct run *run = heap_alloc(r->heap, sizeof(*run));
+
+    run->driver = (struct sql_driver){.output.change = on_change, .problem = on_problem, .runner = r};
+    run->store = &t->store;
+    arena_init(&run->arena, r->heap, SIZE_MAX);
+    sql_context_init(&run->context, &run->arena, sql_cluster_wall_ms(r->cluster),
+                     sql_cluster_random(r->cluster));
+    run->log = (struct sql_processing_log){.cluster = r->cluster,
+                                           .topic = sql_processing_log_topic(&run->arena, r->service_id),
+                                           .query = t->definition,
+                                           .lines.heap = r->heap};
+    return run;
+}
+
+bool sql_task_start(struct sql_task *t, struct sql_error *e)
+{
+    const struct sql_definition *d = t->definition, *first;
+    struct run *run = t->run = new_run(t);
+
+    if (!(run->driver.plan = sql_definition_plan(d, &run->context, e)) ||
+        !sql_sink_open(&run->sink, d->sink, &run->driver, e) ||
+        !sql_cluster_create_own_topic(t->runner.cluster, &t->scratch, run->log.topic, NULL,
+                                      &(struct properties){0}, e) ||
+        !prepare_state_topic(t, e))
+        return false;
+    t->store.batch_bytes = run->sink.batch_bytes_max < SQL_BATCH_BYTES
+                               ? (int32_t)run->sink.batch_bytes_max ?: 1
+                               : SQL_BATCH_BYTES;
+    if (!sql_store_open(&t->store, e) || !load_counts(t, e) || !check_results(t, e) ||
+        !settle_definition(t, &first, e) || !settle_partitions(t, e) || !commit_rows(t, e) ||
+        !open_inputs(t, first, e))
+        return false;
+    note_progress(t);
+    run->watched_ms = run->stepped_ms = now_ms(t);
+    run->commit_due_ms = now_ms(t) + SQL_TASK_PACE_MS;
+    give_notice(run, arena_printf(&t->scratch, "running from %s; the results go to the topic %s",
+                                  run->saved[0].n > 0   ? "where it had stopped"
+                                  : first->starts.n > 0 ? "its creation on"
+                                                        : "the beginning",
+                                  d->sink->topic));
+    notice_lag(t);
+    return true;
+}
+
+void sql_task_stop(struct sql_task *t)
+{
+    struct run *run = t->run;
+
+    if (!run)
+        return;
+    sql_driver_close(&run->driver);
+    sql_store_close(&t->store);
+    sql_sink_close(&run->sink);
+    bytes_drop(&run->log.lines);
+    sql_context_drop(&run->context);
+    arena_drop(&run->arena);
+    arena_reset(&t->scratch);
+    heap_free(t->runner.heap, run);
+    t->run = NULL;
+}
+
+struct sql_task *sql_task_new(const struct sql_runner *r, const struct sql_definition *d,
+                              const struct sql_task_options *options)
+{
+    struct sql_task *t = heap_alloc(r->heap, sizeof(*t));
+
+    *t = (struct sql_task){.runner = *r, .options = *options, .definition = d};
+    arena_init(&t->arena, r->heap, SIZE_MAX);
+    arena_init(&t->scratch, r->heap, SIZE_MAX);
+    t->store = (struct sql_store){
+        .cluster = r->cluster,
+        .output = r->output,
+        .topic = d->state_topic,
+        .advice = options->is_in_catalog ? advise_restart(d)
+                                         : advise_deletion(&t->arena, d->state_topic, d->sink->topic),
+        .directory = r->state_dir,
+        .owner = options->owner,
+        .is_assigned = options->server != NULL,
+    };
+    t->report = (struct sql_report){.state_topic = d->state_topic,
+                                    .id = d->id,
+                                    .server = options->server,
+                                    .is_headless = !options->is_in_catalog};
+    return t;
+}
+
+struct sql_task *sql_task_open(const struct sql_runner *r, const struct sql_definition *d,
+                               struct sql_error *e)
+{
+    struct sql_task *t = sql_task_new(r, d, &(struct sql_task_options){.owner = sql_owner_new(r->cluster)});
+
+    if (sql_task_start(t, e))
+        return t;
+    sql_task_close(t);
+    return NULL;
+}
+
+void sql_task_close(struct sql_task *t)
+{
+    if (!t)
+        return;
+    sql_task_stop(t);
+    arena_drop(&t->scratch);
+    arena_drop(&t->arena);
+    heap_free(t->runner.heap, t);
+}
+
+bool sql_task_has_successor(const struct sql_task *t)
+{
+    return t->store.has_successor;
+}
+
+int sql_task_next_delay(int last_ms, int64_t ran_ms)
+{
+    if (last_ms == 0 || ran_ms > DELAY_MAX_MS)
+        return DELAY_MIN_MS;
+    return last_ms < DELAY_MAX_MS ? 2 * last_ms : DELAY_MAX_MS;
+}
+
+/* ---- running ---- */
+
+/* A reader notices that its topic is deleted, unless the topic is created and filled again while the process is paused or cut off. */
+static bool check_inputs_after_pause(struct sql_task *t, struct sql_error *e)
+{
+    const bool ok = now_ms(t) - t->run->watched_ms < PAUSE_MS || check_inputs(t, t->run->saved, e);
+
+    t->run->watched_ms = now_ms(t);
+    return ok;
+}
+
+static bool save_positions(struct sql_task *t, struct sql_error *e)
+{
+    for (int i = 0; i < t->definition->inputs.n; i++) {
+        const struct sql_positions current = sql_merge_positions(t->run->driver.merge, &t->scratch, i);
+
+        if (!sql_positions_save(&t->store, &t->run->arena, i, &current, &t->run->saved[i], e))
+            return false;
+    }
+    return true;
+}
+
+static bool confirm_topic_ids(struct sql_task *t, struct sql_error *e)
+{
+    for (int i = 0; i < t->definition->inputs.n; i++)
+        if (!sql_positions_confirm_id(&t->store, &t->scratch, i, t->definition->inputs.v[i]->topic,
+                                      t->run->topic_ids[i], e))
+            return false;
+    return true;
+}
+
+/* Every result has moved a position or the flow's time. So a store without changes has no results to commit either. */
+static bool commit(struct sql_task *t, struct sql_error *e)
+{
+    struct run *run = t->run;
+    const struct sql_counts *c = &run->driver.counts;
+
+    if (!check_inputs_after_pause(t, e) || !sql_driver_flush(&run->driver, e) || !save_positions(t, e))
+        return false;
+    if (sql_store_has_changes(&t->store)) {
+        if (!confirm_topic_ids(t, e) || !sql_processing_log_send(&run->log, t->store.writer, e) ||
+            !sql_store_put(&t->store, COUNTS_KEY,
+                           arena_printf(&t->scratch,
+                                        "%" PRId64 " %" PRId64 " %" PRId64 " %" PRId64 " %" PRId64, c->read,
+                                        c->written, c->skipped, c->failed, c->late),
+                           e) ||
+            !sql_store_commit(&t->store, e))
+            return false;
+        note_progress(t);
+    } else if (now_ms(t) < run->owner_due_ms) {
+        return true;
+    } else if (!sql_store_check_owner(&t->store, e)) {
+        return false;
+    }
+    run->owner_due_ms = now_ms(t) + OWNER_CHECK_MS;
+    return true;
+}
+
+enum sql_step sql_task_step(struct sql_task *t, struct sql_error *e)
+{
+    struct run *run = t->run;
+    const enum sql_read read = sql_driver_step(&run->driver, e);
+
+    arena_reset(&t->scratch);
+    run->stepped_ms = now_ms(t);
+    if (read == SQL_READ_FAILED)
+        return SQL_STEP_FAILED;
+    if (read == SQL_READ_CAUGHT_UP || now_ms(t) >= run->commit_due_ms) {
+        if (!commit(t, e))
+            return SQL_STEP_FAILED;
+        run->commit_due_ms = now_ms(t) + BUSY_COMMIT_MS;
+        sql_task_report(t, SQL_QUERY_RUNNING, NULL);
+    } else if (read == SQL_READ_WAIT) {
+        sql_cluster_wait(t->runner.cluster, WAIT_MS);
+    }
+    if (now_ms(t) >= run->lag_notice_due_ms)
+        notice_lag(t);
+    return read == SQL_READ_CAUGHT_UP ? SQL_STEP_IDLE : SQL_STEP_BUSY;
+}
+
+enum sql_step sql_task_hold(struct sql_task *t, const char *awaited, struct sql_error *e)
+{
+    arena_reset(&t->scratch);
+    if (!commit(t, e))
+        return SQL_STEP_FAILED;
+    t->run->driver.refresh_due_ms = 0; /* the next step must know all that was written meanwhile */
+    t->run->commit_due_ms = now_ms(t) + BUSY_COMMIT_MS;
+    if (now_ms(t) - t->run->stepped_ms < QUIET_HOLD_MS)
+        sql_task_report(t, SQL_QUERY_RUNNING, NULL);
+    else
+        sql_task_report(t, SQL_QUERY_PAUSED,
+                        arena_printf(&t->scratch, "it waits for %s to catch up", awaited));
+    return SQL_STEP_IDLE;
+}
+
+/* Brokers may confirm a commit before readers can see its records, but they accept the next transaction only afterwards. */
+bool sql_task_publish(struct sql_task *t, struct sql_error *e)
+{
+    return sql_store_commit(&t->store, e);
+}

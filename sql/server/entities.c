@@ -1,0 +1,360 @@
+/* Clients' classes require some members that mean nothing here, such as the tasks of Kafka Streams. Those are written empty. */
+#include "sql/server/entities.h"
+#include "sql/server/rest.h"
+#include "sql/service/status.h"
+
+static void write_empty_array(struct json *j, const char *name)
+{
+    json_raw(j, name, SLICE("[]"));
+}
+
+static void write_array_of_one(struct json *j, const char *name, const char *text_or_null)
+{
+    json_open(j, name, '[');
+    if (text_or_null)
+        json_str(j, NULL, text_or_null);
+    json_close(j, ']');
+}
+
+static void write_statement(const struct sql_entity *x, const char *name, const char *text)
+{
+    json_str(x->json, name, text ? sql_rest_statement_text(x->arena, SLICE(text)) : "");
+}
+
+/* ---- types ---- */
+
+static void write_column(struct json *j, const struct sql_column *column);
+
+static void write_schema(struct json *j, const char *name, const struct sql_type *type)
+{
+    if (!type) {
+        json_str(j, name, NULL);
+        return;
+    }
+    json_open(j, name, '{');
+    json_str(j, "type", sql_kind_name(type->kind));
+    if (type->kind == SQL_STRUCT) {
+        json_open(j, "fields", '[');
+        for (int i = 0; i < type->fields.n; i++)
+            write_column(j, &(struct sql_column){.field = type->fields.v[i]});
+        json_close(j, ']');
+    } else {
+        json_str(j, "fields", NULL);
+    }
+    write_schema(j, "memberSchema", type->element);
+    if (type->kind == SQL_DECIMAL) {
+        json_open(j, "parameters", '{');
+        json_int(j, "precision", type->precision);
+        json_int(j, "scale", type->scale);
+        json_close(j, '}');
+    }
+    json_close(j, '}');
+}
+
+static void write_column(struct json *j, const struct sql_column *column)
+{
+    json_open(j, NULL, '{');
+    json_str(j, "name", column->field.name);
+    write_schema(j, "schema", column->field.type);
+    if (column->part != SQL_IN_VALUE)
+        json_str(j, "type", column->part == SQL_IN_KEY ? "KEY" : "HEADER");
+    if (column->header)
+        json_str(j, "headerKey", column->header);
+    json_close(j, '}');
+}
+
+static void write_fields(struct json *j, const struct sql_columns *columns, enum sql_window_kind window)
+{
+    static const char *const windows[] = {[SQL_WINDOW_TUMBLING] = "TUMBLING",
+                                          [SQL_WINDOW_HOPPING] = "HOPPING",
+                                          [SQL_WINDOW_SESSION] = "SESSION"};
+
+    json_str(j, "windowType", windows[window]);
+    json_open(j, "fields", '[');
+    for (int i = 0; i < columns->n; i++)
+        write_column(j, &columns->v[i]);
+    json_close(j, ']');
+}
+
+/* ---- queries ---- */
+
+/* ksqlDB has no state for a query that waits for its server. It does so only briefly while a server lives, and this one does. */
+static void write_query_state(const struct sql_entity *x, const struct sql_stored_query *query)
+{
+    const struct sql_report *report = sql_status_find(&x->reports, query->definition->state_topic);
+    const char *state = sql_query_state_name(query->is_paused                     ? SQL_QUERY_PAUSED
+                                             : report->state == SQL_QUERY_WAITING ? SQL_QUERY_RUNNING
+                                                                                  : report->state);
+    struct json *j = x->json;
+
+    json_str(j, "id", query->definition->id);
+    json_str(j, "queryType", "PERSISTENT");
+    json_str(j, "state", state);
+    json_raw(j, "statusCount", SLICE(arena_printf(x->arena, "{\"%s\":1}", state)));
+    json_open(j, "ksqlHostQueryStatus", '{');
+    if (report->server)
+        json_str(j, report->server, state);
+    json_close(j, '}');
+    json_open(j, "queryErrors", '[');
+    if (report->error) {
+        json_open(j, NULL, '{');
+        json_int(j, "timestamp", report->error_ms);
+        json_str(j, "errorMessage", report->error);
+        json_str(j, "type", "UNKNOWN");
+        json_close(j, '}');
+    }
+    json_close(j, ']');
+    json_str(j, "creator", query->definition->creator);
+    json_int(j, "lag", report->lag);
+}
+
+static void write_queries(const struct sql_entity *x, const char *name,
+                          const struct sql_stored_queries *queries)
+{
+    json_open(x->json, name, '[');
+    for (int i = 0; i < queries->n; i++) {
+        const struct sql_definition *d = queries->v[i].definition;
+
+        json_open(x->json, NULL, '{');
+        write_statement(x, "queryString", d->text);
+        write_array_of_one(x->json, "sinks", d->sink->name);
+        write_array_of_one(x->json, "sinkKafkaTopics", d->sink->topic);
+        write_query_state(x, &queries->v[i]);
+        json_close(x->json, '}');
+    }
+    json_close(x->json, ']');
+}
+
+static void write_plan(struct json *j, const struct sql_explanation *plan, const struct properties *settings)
+{
+    write_fields(j, &plan->columns, plan->sink ? plan->sink->window.kind : SQL_WINDOW_NONE);
+    json_open(j, "sources", '[');
+    for (int i = 0; i < plan->inputs.n; i++)
+        json_str(j, NULL, plan->inputs.v[i]->name);
+    json_close(j, ']');
+    write_array_of_one(j, "sinks", plan->sink ? plan->sink->name : NULL);
+    json_str(j, "topology", "");
+    json_str(j, "executionPlan", plan->steps ?: "");
+    json_open(j, "overriddenProperties", '{');
+    for (int i = 0; i < settings->n; i++)
+        json_str(j, settings->v[i].name, settings->v[i].value);
+    json_close(j, '}');
+    write_empty_array(j, "tasksMetadata");
+}
+
+static void write_query_description(const struct sql_entity *x, const char *name,
+                                    const struct sql_stored_query *query)
+{
+    const struct sql_definition *d = query->definition;
+    const struct sql_explanation plan = {.steps = x->outcome->explanation.steps,
+                                         .columns = d->sink->columns,
+                                         .inputs = {.v = d->inputs.v, .n = d->inputs.n},
+                                         .sink = d->sink};
+
+    json_open(x->json, name, '{');
+    write_statement(x, "statementText", d->text);
+    write_query_state(x, query);
+    write_plan(x->json, &plan, &d->settings);
+    json_close(x->json, '}');
+}
+
+void sql_entity_write_explanation(const struct sql_entity *x)
+{
+    struct json *j = x->json;
+
+    json_str(j, "@type", "queryDescription");
+    if (!x->statement->explained) {
+        write_query_description(x, "queryDescription", &x->outcome->queries.v[0]);
+        return;
+    }
+    json_open(j, "queryDescription", '{');
+    json_str(j, "statementText", sql_rest_statement_text(x->arena, x->statement->explained->text));
+    json_str(j, "id", "");
+    json_str(j, "queryType", x->outcome->explanation.sink ? "PERSISTENT" : "PUSH");
+    json_raw(j, "ksqlHostQueryStatus", SLICE("{}"));
+    write_empty_array(j, "queryErrors");
+    write_plan(j, &x->outcome->explanation, &(struct properties){0});
+    json_close(j, '}');
+}
+
+static void list_queries(const struct sql_entity *x)
+{
+    json_str(x->json, "@type", x->statement->is_extended ? "query_descriptions" : "queries");
+    if (!x->statement->is_extended) {
+        write_queries(x, "queries", &x->outcome->queries);
+        return;
+    }
+    json_open(x->json, "queryDescriptions", '[');
+    for (int i = 0; i < x->outcome->queries.n; i++)
+        write_query_description(x, NULL, &x->outcome->queries.v[i]);
+    json_close(x->json, ']');
+}
+
+/* ---- streams and tables ---- */
+
+static void write_source_details(const struct sql_entity *x, const struct sql_source_info *info)
+{
+    const struct sql_source *source = info->stored.source;
+    struct json *j = x->json;
+
+    write_fields(j, &source->columns, source->window.kind);
+    write_queries(x, "readQueries", &info->readers);
+    write_queries(x, "writeQueries", &info->writers);
+    json_str(j, "timestamp", source->timestamp_column ?: "");
+    json_bool(j, "extended", x->statement->is_extended);
+    json_int(j, "partitions", info->topic.partitions);
+    json_int(j, "replication", info->topic.replicas);
+    write_statement(x, "statement", info->stored.text);
+    json_open(j, "sourceConstraints", '[');
+    for (int i = 0; i < info->readers.n; i++)
+        json_str(j, NULL, info->readers.v[i].definition->sink->name);
+    json_close(j, ']');
+    json_str(j, "statistics", "");
+    json_str(j, "errorStats", "");
+    write_empty_array(j, "queryOffsetSummaries");
+    write_empty_array(j, "clusterStatistics");
+    write_empty_array(j, "clusterErrorStats");
+}
+
+static void write_source(const struct sql_entity *x, const char *name, const struct sql_source_info *info)
+{
+    const struct sql_source *source = info->stored.source;
+    struct json *j = x->json;
+
+    json_open(j, name, '{');
+    json_str(j, "type", source->is_table ? "TABLE" : "STREAM");
+    json_str(j, "name", source->name);
+    json_str(j, "topic", source->topic);
+    json_str(j, "keyFormat", sql_serde_name(source->key.kind));
+    json_str(j, "valueFormat", sql_serde_name(source->value.kind));
+    if (x->statement->kind == SQL_STATEMENT_DESCRIBE || x->statement->is_extended)
+        write_source_details(x, info);
+    else
+        json_bool(j, "isWindowed", source->window.kind != SQL_WINDOW_NONE);
+    json_close(j, '}');
+}
+
+void sql_entity_write_source(const struct sql_entity *x)
+{
+    json_str(x->json, "@type", "sourceDescription");
+    write_source(x, "sourceDescription", &x->outcome->sources.v[0]);
+}
+
+static void list_sources(const struct sql_entity *x)
+{
+    const char *name = x->statement->list == SQL_LIST_TABLES ? "tables" : "streams";
+
+    json_str(x->json, "@type", x->statement->is_extended ? "source_descriptions" : name);
+    json_open(x->json, x->statement->is_extended ? "sourceDescriptions" : name, '[');
+    for (int i = 0; i < x->outcome->sources.n; i++)
+        write_source(x, NULL, &x->outcome->sources.v[i]);
+    json_close(x->json, ']');
+}
+
+/* ---- functions ---- */
+
+static void write_function_summary(struct json *j, const struct sql_function *f)
+{
+    json_str(j, "name", f->name);
+    json_str(j, "type",
+             f->kind == SQL_FUNCTION_AGGREGATE ? "AGGREGATE"
+             : f->kind == SQL_FUNCTION_TABLE   ? "TABLE"
+                                               : "SCALAR");
+    json_str(j, "category", f->category);
+}
+
+void sql_entity_write_function(const struct sql_entity *x)
+{
+    const struct sql_function *f = x->outcome->function;
+
+    json_str(x->json, "@type", "describe_function");
+    write_function_summary(x->json, f);
+    json_str(x->json, "description", arena_printf(x->arena, "%s: %s", f->usage, f->description));
+    json_str(x->json, "author", "weir");
+    json_str(x->json, "version", "");
+    json_str(x->json, "path", "internal");
+    write_empty_array(x->json, "functions");
+}
+
+static void list_functions(const struct sql_entity *x)
+{
+    json_str(x->json, "@type", "function_names");
+    json_open(x->json, "functions", '[');
+    for (int i = 0; sql_function_at(i); i++) {
+        json_open(x->json, NULL, '{');
+        write_function_summary(x->json, sql_function_at(i));
+        json_close(x->json, '}');
+    }
+    json_close(x->json, ']');
+}
+
+/* ---- other lists ---- */
+
+static void list_topics(const struct sql_entity *x)
+{
+    struct json *j = x->json;
+
+    json_str(j, "@type", "kafka_topics");
+    json_open(j, "topics", '[');
+    for (int i = 0; i < x->outcome->topics.n; i++) {
+        const struct sql_topic *topic = &x->outcome->topics.v[i];
+
+        json_open(j, NULL, '{');
+        json_str(j, "name", topic->name);
+        json_open(j, "replicaInfo", '[');
+        for (int32_t partition = 0; partition < topic->partitions; partition++)
+            json_int(j, NULL, topic->replicas);
+        json_close(j, ']');
+        json_close(j, '}');
+    }
+    json_close(j, ']');
+}
+
+static void list_types(const struct sql_entity *x)
+{
+    json_str(x->json, "@type", "type_list");
+    json_open(x->json, "types", '{');
+    for (int i = 0; i < x->outcome->types.n; i++)
+        write_schema(x->json, x->outcome->types.v[i].name, x->outcome->types.v[i].type);
+    json_close(x->json, '}');
+}
+
+static void list_names_and_values(const struct sql_entity *x)
+{
+    const bool are_settings = x->statement->list == SQL_LIST_PROPERTIES;
+    const char *name = are_settings ? "properties" : "variables";
+    struct json *j = x->json;
+
+    json_str(j, "@type", name);
+    json_open(j, name, '[');
+    for (int i = 0; i < x->outcome->properties.n; i++) {
+        json_open(j, NULL, '{');
+        json_str(j, "name", x->outcome->properties.v[i].name);
+        json_str(j, "value", x->outcome->properties.v[i].value);
+        if (are_settings)
+            json_str(j, "scope", "KSQL");
+        json_close(j, '}');
+    }
+    json_close(j, ']');
+    if (are_settings) {
+        write_empty_array(j, "overwrittenProperties");
+        write_empty_array(j, "defaultProperties");
+    }
+}
+
+void sql_entity_write_list(const struct sql_entity *x)
+{
+    static void (*const writers[SQL_LISTS])(const struct sql_entity *x) = {
+        [SQL_LIST_TOPICS] = list_topics,
+        [SQL_LIST_ALL_TOPICS] = list_topics,
+        [SQL_LIST_STREAMS] = list_sources,
+        [SQL_LIST_TABLES] = list_sources,
+        [SQL_LIST_QUERIES] = list_queries,
+        [SQL_LIST_FUNCTIONS] = list_functions,
+        [SQL_LIST_TYPES] = list_types,
+        [SQL_LIST_PROPERTIES] = list_names_and_values,
+        [SQL_LIST_VARIABLES] = list_names_and_values,
+    };
+
+    writers[x->statement->list](x);
+}

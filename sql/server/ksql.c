@@ -1,0 +1,158 @@
+/* POST /ksql: runs statements in order, and responds with an entity for each that has a result. */
+#include "sql/server/commands.h"
+#include "sql/server/entities.h"
+#include "sql/server/rest.h"
+#include "sql/service/status.h"
+#include "sql/syntax/parse.h"
+
+enum { RESPONSE_MAX = 16 << 20 };
+
+/* A statement that has neither a writer nor an action has no entity. */
+static const struct kind {
+    void (*write)(const struct sql_entity *x);
+    const char *action, *object; /* parts of a change's id; no object: "stream" or "table" */
+} kinds[SQL_STATEMENT_KINDS] = {
+    [SQL_STATEMENT_CREATE] = {.action = "create"},
+    [SQL_STATEMENT_CREATE_AS] = {.action = "create"},
+    [SQL_STATEMENT_INSERT_QUERY] = {.action = "create"},
+    [SQL_STATEMENT_ALTER] = {.action = "alter"},
+    [SQL_STATEMENT_DROP] = {.action = "drop"},
+    [SQL_STATEMENT_CREATE_TYPE] = {.action = "create", .object = "type"},
+    [SQL_STATEMENT_DROP_TYPE] = {.action = "drop", .object = "type"},
+    [SQL_STATEMENT_PAUSE] = {.action = "execute", .object = "pause"},
+    [SQL_STATEMENT_RESUME] = {.action = "execute", .object = "resume"},
+    [SQL_STATEMENT_TERMINATE] = {.action = "execute", .object = "terminate"},
+    [SQL_STATEMENT_SHOW] = {.write = sql_entity_write_list},
+    [SQL_STATEMENT_DESCRIBE] = {.write = sql_entity_write_source},
+    [SQL_STATEMENT_DESCRIBE_FUNCTION] = {.write = sql_entity_write_function},
+    [SQL_STATEMENT_EXPLAIN] = {.write = sql_entity_write_explanation},
+};
+
+struct script {
+    struct sql_output output;
+    struct sql_job *job;
+    struct json entities;
+    struct arena arena; /* of one statement */
+    VECTOR(const char *) warnings;
+    bool has_query;
+};
+
+static void add_warning(struct sql_output *o, const char *text)
+{
+    struct script *s = container_of(o, struct script, output);
+
+    *vector_add(&s->job->arena, &s->warnings) = arena_str(&s->arena, SLICE(text));
+}
+
+/* An INSERT may have a long query. Nothing is sent yet. */
+static void on_progress(struct sql_output *o, const struct sql_progress *progress)
+{
+    sql_job_flush(container_of(o, struct script, output)->job);
+}
+
+static void write_change(struct sql_job *job, const struct sql_entity *x)
+{
+    const struct kind *kind = &kinds[x->statement->kind];
+    const char *name = x->statement->name.text ?: "ALL";
+    const struct sql_command command = {
+        .principal = job->principal,
+        .id = kind->object ? arena_printf(x->arena, "%s/%s/%s", kind->object, name, kind->action)
+                           : arena_printf(x->arena, "%s/`%s`/%s", x->statement->is_table ? "table" : "stream",
+                                          name, kind->action),
+        .message = x->outcome->message ?: "",
+        .query_id = x->outcome->query_id};
+
+    if (x->outcome->is_warning) {
+        json_str(x->json, "@type", "warning_entity");
+        json_str(x->json, "message", command.message);
+        return;
+    }
+    json_str(x->json, "@type", "currentStatus");
+    json_str(x->json, "commandId", command.id);
+    sql_command_write_status(x->json, "commandStatus", &command);
+    json_int(x->json, "commandSequenceNumber", x->outcome->version);
+    sql_commands_add(job->shared->commands, &command);
+}
+
+static void write_entity(struct script *s, const struct sql_entity *x)
+{
+    const struct kind *kind = &kinds[x->statement->kind];
+    struct json *j = x->json;
+
+    if (!kind->write && !kind->action)
+        return;
+    json_open(j, NULL, '{');
+    if (kind->write)
+        kind->write(x);
+    else
+        write_change(s->job, x);
+    json_str(j, "statementText", sql_rest_statement_text(x->arena, x->statement->text));
+    json_open(j, "warnings", '[');
+    for (int i = 0; i < s->warnings.n; i++) {
+        json_open(j, NULL, '{');
+        json_str(j, "message", s->warnings.v[i]);
+        json_close(j, '}');
+    }
+    json_close(j, ']');
+    json_close(j, '}');
+}
+
+static bool names_queries(const struct sql_outcome *outcome)
+{
+    for (int i = 0; i < outcome->sources.n; i++)
+        if (outcome->sources.v[i].readers.n + outcome->sources.v[i].writers.n > 0)
+            return true;
+    return outcome->queries.n > 0;
+}
+
+static bool run_statement(struct script *s, struct slice text, struct sql_error *e)
+{
+    struct sql_job *job = s->job;
+    struct sql_outcome outcome = {0};
+    struct sql_entity x = {.json = &s->entities, .arena = &s->arena, .outcome = &outcome};
+
+    arena_reset(&s->arena);
+    s->warnings.n = 0;
+    if (s->entities.out->len > RESPONSE_MAX)
+        return sql_fail(e, "the response is full; send this statement and the rest in another request");
+    if (!(x.statement = sql_engine_parse(job->engine, x.arena, text, e)))
+        return false;
+    s->has_query = x.statement->kind == SQL_STATEMENT_QUERY || x.statement->kind == SQL_STATEMENT_PRINT;
+    if (s->has_query)
+        return sql_fail(e, "send SELECT and PRINT to /query or /query-stream");
+    if (!sql_engine_execute(job->engine, x.arena, x.statement, &s->output, &outcome, e))
+        return false;
+    if (names_queries(&outcome) &&
+        !sql_status_read(job->cluster, x.arena, job->shared->engine.service_id, &x.reports, e))
+        return false;
+    write_entity(s, &x);
+    return true;
+}
+
+void sql_rest_ksql(struct sql_job *job)
+{
+    struct bytes entities = {.heap = job->arena.heap};
+    struct script s = {
+        .output = {.progress = on_progress, .notice = add_warning}, .job = job, .entities.out = &entities};
+    struct sql_rest_arguments arguments;
+    struct slice text;
+    struct sql_error e;
+
+    if (!sql_rest_read_arguments(job, &arguments))
+        return;
+    arena_init(&s.arena, entities.heap, SIZE_MAX);
+    do
+        text = sql_take_statement(&arguments.text);
+    while (text.p && run_statement(&s, text, &e));
+    if (text.p) {
+        struct sql_rest_error error = sql_rest_describe_error(job, &e, text);
+
+        error.code = s.has_query ? SQL_REST_WRONG_ENDPOINT : error.code;
+        error.entities = bytes_slice(&entities);
+        sql_rest_fail(job, error);
+    } else {
+        bytes_printf(&job->out, "[%.*s]", (int)entities.len, (const char *)entities.p ?: "");
+    }
+    arena_drop(&s.arena);
+    bytes_drop(&entities);
+}

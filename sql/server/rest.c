@@ -1,0 +1,132 @@
+/* The arguments and errors of the REST API. */
+#include "sql/server/rest.h"
+#include "base/text/text.h"
+#include <inttypes.h>
+
+/* ---- errors ---- */
+
+const char *sql_rest_statement_text(struct arena *a, struct slice text)
+{
+    text = slice_trim(text);
+    return arena_printf(a, "%.*s;", (int)text.len, text.p);
+}
+
+static const char *message_with_place(struct arena *a, const struct sql_error *e, struct slice text)
+{
+    const size_t at = (uintptr_t)e->place.p - (uintptr_t)text.p;
+    int line = 1, column = 1;
+
+    if (!text.p || at > text.len) /* it has no place, or one in a copy with the values of variables */
+        return arena_str(a, SLICE(e->message));
+    for (size_t i = 0; i < at; i++) {
+        line += text.p[i] == '\n';
+        column = text.p[i] == '\n' ? 1 : column + ((text.p[i] & 0xc0) != 0x80);
+    }
+    return arena_printf(a, "line %d:%d: %s", line, column, e->message);
+}
+
+struct sql_rest_error sql_rest_describe_error(struct sql_job *job, struct sql_error *e, struct slice text)
+{
+    sql_job_explain_error(job, e);
+    return (struct sql_rest_error){.code = e->is_denied                     ? SQL_REST_DENIED
+                                           : e->retriable || e->interrupted ? SQL_REST_UNAVAILABLE
+                                           : text.p                         ? SQL_REST_BAD_STATEMENT
+                                                                            : SQL_REST_BAD_REQUEST,
+                                   .message = message_with_place(&job->arena, e, text),
+                                   .statement = text.p ? sql_rest_statement_text(&job->arena, text) : NULL};
+}
+
+void sql_rest_write_error(struct json *j, const char *name, struct sql_rest_error error)
+{
+    json_open(j, name, '{');
+    json_str(j, "@type", error.statement ? "statement_error" : "generic_error");
+    json_int(j, "error_code", error.code);
+    json_text(j, "message", slice_trim(SLICE(error.message)));
+    if (error.statement) {
+        json_str(j, "statementText", error.statement);
+        json_open(j, "entities", '[');
+        bytes_add(j->out, error.entities.p, error.entities.len);
+        json_close(j, ']');
+    }
+    json_close(j, '}');
+}
+
+bool sql_rest_fail(struct sql_job *job, struct sql_rest_error error)
+{
+    job->status = error.code / 100;
+    job->type = "application/json";
+    job->out.len = 0;
+    sql_rest_write_error(&(struct json){.out = &job->out}, NULL, error);
+    return false;
+}
+
+/* ---- arguments ---- */
+
+static const char *scalar_text(struct arena *a, const json_t *value)
+{
+    if (json_is_integer(value))
+        return arena_printf(a, "%lld", json_integer_value(value));
+    if (json_is_real(value))
+        return text_of_double(a, json_real_value(value));
+    if (json_is_boolean(value))
+        return json_is_true(value) ? "true" : "false";
+    return json_string_value(value);
+}
+
+static bool apply_map(struct sql_job *job, const json_t *body, const char *member,
+                      typeof(sql_engine_set) *set, struct sql_error *e)
+{
+    json_t *map = json_object_get(body, member);
+
+    if (map && !json_is_null(map) && !json_is_object(map))
+        return sql_fail(e, "%s must be an object", member);
+    for (void *it = json_object_iter(map); it; it = json_object_iter_next(map, it)) {
+        const char *name = json_object_iter_key(it),
+                   *value = scalar_text(&job->arena, json_object_iter_value(it));
+
+        if (!value)
+            return sql_fail(e, "%s in %s must be a string, a number or a boolean", name, member);
+        if (!set(job->engine, name, value, e))
+            return false;
+    }
+    return true;
+}
+
+/* A change has its response only once it is in the catalog's topic. So there is nothing to wait for after a refresh. */
+static bool catch_up(struct sql_job *job, int64_t version)
+{
+    struct sql_catalog *catalog = sql_engine_catalog(job->engine);
+    struct sql_error e;
+
+    if (version <= 0 || sql_catalog_image(catalog)->version >= version)
+        return true;
+    if (!sql_catalog_refresh(catalog, &e))
+        return sql_rest_fail(job, sql_rest_describe_error(job, &e, SLICE_NULL));
+    return sql_catalog_image(catalog)->version >= version ||
+           sql_rest_fail(
+               job, (struct sql_rest_error){
+                        SQL_REST_CATALOG_BEHIND,
+                        .message = arena_printf(
+                            &job->arena, "no command has the sequence number %" PRId64 " yet", version)});
+}
+
+/* The older and the newer endpoints name their arguments differently, and their documents mix the names up. So both count everywhere. */
+bool sql_rest_read_arguments(struct sql_job *job, struct sql_rest_arguments *out)
+{
+    json_error_t why;
+    json_t *body = json_loadb((const char *)job->body.p ?: "", job->body.len, 0, &why);
+    const char *text = json_string_value(json_object_get(body, "ksql") ?: json_object_get(body, "sql"));
+    const int64_t version = json_integer_value(json_object_get(body, "commandSequenceNumber"));
+    struct sql_error e;
+    const bool ok = (body || sql_fail(&e, "the body isn't JSON: %s", why.text)) &&
+                    (text || sql_fail(&e, "the body must have the statements in \"ksql\" or \"sql\"")) &&
+                    apply_map(job, body, "streamsProperties", sql_engine_set, &e) &&
+                    apply_map(job, body, "properties", sql_engine_set, &e) &&
+                    apply_map(job, body, "sessionVariables", sql_engine_define, &e);
+
+    out->text = arena_copy(&job->arena, SLICE(text ?: ""));
+    out->kept = arena_copy(&job->arena, SLICE(json_string_value(json_object_get(body, "kept")) ?: ""));
+    out->read_only = json_is_true(json_object_get(body, "readOnly"));
+    json_decref(body);
+    return ok ? catch_up(job, version) : sql_rest_fail(job, sql_rest_describe_error(job, &e, SLICE_NULL));
+}

@@ -1,0 +1,195 @@
+/* The table of routes, the rules of access, and the routes that need no worker. */
+#include "sql/server/routes.h"
+#include "base/text/ip.h"
+#include "base/text/text.h"
+#include "base/version.h"
+#include "sql/server/commands.h"
+#include "sql/server/remote.h"
+#include "sql/server/rest.h"
+
+enum { CONNS_MAX = 1024, HEAD_MAX = 16 << 10, BODY_MAX = 1 << 20 };
+
+#define COMMAND_PATH "/status/{object}/{name}/{action}"
+#define HEADERS                                                                                              \
+    "Content-Security-Policy: default-src 'none'; frame-ancestors 'none'\r\nCross-Origin-Resource-Policy: "  \
+    "same-origin\r\n"
+
+static void respond_json(struct http_request *r, int status, struct bytes *text)
+{
+    http_respond(r, status, "application/json", bytes_slice(text));
+    bytes_drop(text);
+}
+
+static void respond_error(struct http_request *r, int code, const char *message)
+{
+    struct bytes text = {.heap = r->arena.heap};
+
+    sql_rest_write_error(&(struct json){.out = &text}, NULL,
+                         (struct sql_rest_error){code, .message = message});
+    respond_json(r, code / 100, &text);
+}
+
+static void respond_text(struct http_request *r, int status, const char *text)
+{
+    respond_error(r, status * 100, text);
+}
+
+/* ---- routes without a worker; r->state is the principal ---- */
+
+static bool are_rights_known(const struct sql_routes *routes, struct sql_error *e)
+{
+    return sql_rights_are_known(routes->shared.rights, sql_cluster_monotonic_ms(routes->shared.cluster), e);
+}
+
+static void serve_health(struct http_request *r)
+{
+    const struct sql_routes *routes = r->arg;
+    const bool kafka = routes->reaches_cluster,
+               metastore = routes->runs_queries && are_rights_known(routes, &(struct sql_error){0});
+    struct bytes text = {.heap = r->arena.heap};
+
+    bytes_printf(
+        &text,
+        "{\"isHealthy\":%s,\"details\":{\"metastore\":{\"isHealthy\":%s},\"kafka\":{\"isHealthy\":%s}}}",
+        kafka && metastore ? "true" : "false", metastore ? "true" : "false", kafka ? "true" : "false");
+    respond_json(r, kafka && metastore ? 200 : 503, &text);
+}
+
+static void serve_info(struct http_request *r)
+{
+    const struct sql_routes *routes = r->arg;
+    struct json j = {.out = &(struct bytes){.heap = r->arena.heap}};
+
+    json_open(&j, NULL, '{');
+    json_open(&j, "KsqlServerInfo", '{');
+    json_str(&j, "version", "0.29.0"); /* clients choose their requests by it */
+    json_str(&j, "weirVersion", WEIR_VERSION_TEXT);
+    json_str(&j, "kafkaClusterId", routes->cluster_id);
+    json_str(&j, "ksqlServiceId", routes->shared.engine.service_id);
+    json_str(&j, "serverStatus", "RUNNING");
+    json_close(&j, '}');
+    json_close(&j, '}');
+    respond_json(r, 200, j.out);
+}
+
+static void serve_commands(struct http_request *r)
+{
+    const struct sql_routes *routes = r->arg;
+    struct json j = {.out = &(struct bytes){.heap = r->arena.heap}};
+
+    sql_commands_write_all(routes->shared.commands, r->state, &j);
+    respond_json(r, 200, j.out);
+}
+
+static const char *command_part(struct http_request *r, const char *name)
+{
+    return arena_str(&r->arena, http_path_part(r, COMMAND_PATH, name));
+}
+
+static void serve_command(struct http_request *r)
+{
+    const struct sql_routes *routes = r->arg;
+    const char *id = arena_printf(&r->arena, "%s/%s/%s", command_part(r, "{object}"),
+                                  command_part(r, "{name}"), command_part(r, "{action}"));
+    struct json j = {.out = &(struct bytes){.heap = r->arena.heap}};
+
+    if (sql_commands_write_one(routes->shared.commands, r->state, id, &j))
+        respond_json(r, 200, j.out);
+    else
+        respond_text(r, 404, "You have lately sent this server no command with that id.");
+}
+
+/* ---- access ---- */
+
+/* The server has no pages, so every origin is another site. Browsers send Origin with every POST. */
+static bool is_from_web_page(const struct http_request *r)
+{
+    const struct slice site = http_header(r, "Sec-Fetch-Site");
+
+    return http_header(r, "Origin").p || (site.p && !slice_is(site, "none"));
+}
+
+/* A site can point its own name at this server, but then has no login for it. Beyond loopback, programs use names that we can't know,
+ * and some look like browsers. So there only the GETs that name queries are kept from browsers. */
+static bool is_allowed_host(const struct sql_routes *routes, const struct http_request *r)
+{
+    const struct slice host = http_host(r);
+    const bool names_queries =
+        slice_starts_with(r->path, "/metrics") || slice_starts_with(r->path, "/status");
+    uint8_t ip[IP_BYTES];
+
+    return routes->logins || !host.p || ip_parse(host, ip) || slice_is_caseless(host, "localhost") ||
+           (!routes->is_on_loopback && !(names_queries && http_is_from_browser(r)));
+}
+
+/* Only routes with a worker have a body, so their turns limit the connections that are busy. */
+static void admit_caller(struct http_request *r, const char *principal)
+{
+    const struct sql_routes *routes = r->arg;
+    const bool is_post = strcmp(r->method, "POST") == 0;
+    struct sql_error e;
+
+    r->state = (void *)principal;
+    if (is_post && routes->is_headless)
+        respond_text(r, 403, "This server runs the queries of a file, and takes no statements.");
+    else if (is_post && slice_is(r->path, "/inserts-stream"))
+        respond_error(r, SQL_REST_NEEDS_HTTP_2,
+                      "This endpoint needs HTTP/2, which weir lacks. Send INSERT INTO ... VALUES to /ksql.");
+    else if (!r->route || r->route->serve != sql_workers_serve)
+        http_admit(r);
+    else if (!are_rights_known(routes, &e))
+        respond_text(r, 503, e.message);
+    else
+        sql_workers_admit(routes->workers, r, principal);
+}
+
+static void admit(struct http_request *r)
+{
+    const struct sql_routes *routes = r->arg;
+
+    if (is_from_web_page(r))
+        respond_text(r, 403, "Web pages can't call this server.");
+    else if (!is_allowed_host(routes, r))
+        respond_text(r, 403, "Use the name localhost, or an IP address.");
+    else if (strcmp(r->method, "GET") == 0 && http_header(r, "Transfer-Encoding").p)
+        respond_text(r, 400, "A GET has no body.");
+    else if (routes->logins && !(r->route && r->route->serve == serve_health))
+        sql_log_in(routes->logins, r, admit_caller);
+    else
+        admit_caller(r, "User:ANONYMOUS");
+}
+
+/* clang-format off */
+#define JOB(body_max, ...) sql_workers_serve, body_max, &(const struct sql_handler){.run = __VA_ARGS__}
+
+static const struct http_route table[] = {
+    {"GET", "/", serve_info, 0, NULL},
+    {"GET", "/info", serve_info, 0, NULL},
+    {"GET", "/healthcheck", serve_health, 0, NULL},
+    {"GET", "/status", serve_commands, 0, NULL},
+    {"GET", COMMAND_PATH, serve_command, 0, NULL},
+    {"GET", "/metrics", JOB(0, sql_rest_metrics, .ends_with_client = true)},
+    {"POST", "/ksql", JOB(BODY_MAX, sql_rest_ksql)},
+    {"POST", "/query", JOB(BODY_MAX, sql_rest_query, .ends_with_client = true)},
+    {"POST", "/query-stream", JOB(BODY_MAX, sql_rest_query_stream, .ends_with_client = true)},
+    {"POST", "/close-query", JOB(BODY_MAX, sql_rest_close_query)},
+    {"POST", SQL_REMOTE_PATH, JOB(BODY_MAX, sql_remote_serve, .ends_with_client = true)},
+    {0},
+};
+/* clang-format on */
+
+struct http_options sql_routes_http_options(struct sql_routes *routes, struct pool *pool)
+{
+    return (struct http_options){
+        .routes = table,
+        .admit = admit,
+        .respond_text = respond_text,
+        .arg = routes,
+        .headers = routes->logins ? HEADERS "WWW-Authenticate: Basic realm=\"weir\", charset=\"UTF-8\"\r\n"
+                                  : HEADERS,
+        .not_found = "There is no such endpoint. Statements go by POST to /ksql, and queries to /query or "
+                     "/query-stream.",
+        .conns_max = CONNS_MAX,
+        .head_max = HEAD_MAX,
+        .pool = pool};
+}

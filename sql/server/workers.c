@@ -1,0 +1,499 @@
+/* A worker and the loop never use a job's response at the same time: the worker posts a message, and sleeps until the loop wakes it. So
+ * nothing here needs a lock. */
+#include "sql/server/workers.h"
+#include "base/call.h"
+#include "base/check.h"
+#include "base/text/ip.h"
+#include "net/http/queue.h"
+#include <inttypes.h>
+#include <pthread.h>
+#include <semaphore.h>
+
+enum {
+    WORKERS_MAX = 2 * SQL_TURNS + SQL_ENDLESS_MAX, /* an interrupted job outlasts its turn a little */
+    IDLE_MAX = 16,
+    STACK_BYTES = 8 << 20,
+    STALL_MS = 60000,
+    BUSY_BYTES_MAX = 1 << 30,
+    MEMORY_CHECK_MS = 20,
+};
+
+struct sql_workers {
+    struct io *io;
+    struct loop *loop;
+    const struct sql_shared *shared;
+    struct http_queue turns;
+    struct list idle; /* the most recently used first, because its catalog is fresh */
+    struct list busy;
+    int n_workers, n_idle;
+    struct timer memory_check; /* while a worker is busy */
+    struct msg *stopped;
+};
+
+struct worker {
+    struct sql_workers *all;
+    struct list link;
+    pthread_t thread;
+    sem_t wake;
+    struct msg msg;
+    struct heap *heap; /* of its engine and its handler */
+    struct sql_cluster *cluster;
+    struct job *job; /* NULL when it is woken: the thread ends */
+};
+
+/* It is freed when both its request and its handler have ended. */
+struct job {
+    struct sql_job public;
+    struct sql_workers *all;
+    const struct sql_handler *handler;
+    struct worker *worker;        /* NULL: the handler doesn't run */
+    struct http_request *request; /* NULL: it has ended */
+    atomic_bool has_lost_client, is_too_large;
+    /* The loop's. */
+    struct http_turn *turn; /* NULL: it is given back */
+    bool is_endless, has_piece;
+    struct http_body body;
+    struct timer stall;
+    /* The worker's. */
+    struct sql_caller caller;
+    char host[IP_TEXT_MAX];
+    VECTOR(const char *) read_topics;
+    struct sql_error lost_right;
+    const char *id_to_close; /* the loop clears it if there is such a job */
+};
+
+/* ---- the end of a job, on the loop ---- */
+
+static void wake_worker(struct worker *w)
+{
+    ASSERT(sem_post(&w->wake) == 0);
+}
+
+static void give_turn_back(struct job *j)
+{
+    if (j->turn)
+        http_turn_end(j->turn);
+    j->turn = NULL;
+}
+
+static void free_job(struct job *j)
+{
+    bytes_drop(&j->public.out);
+    arena_drop(&j->public.arena);
+    heap_free(j->public.shared->heap, j);
+}
+
+static void on_client_gone(struct http_request *r)
+{
+    struct job *j = r->state;
+
+    j->has_lost_client = true;
+    if (j->handler->ends_with_client)
+        sql_cluster_set_interrupted(j->worker->cluster, true);
+}
+
+static void on_request_ended(struct http_request *r)
+{
+    struct job *j = r->state;
+
+    give_turn_back(j);
+    timer_stop(&j->stall);
+    j->request = NULL;
+    if (!j->worker) {
+        free_job(j);
+        return;
+    }
+    on_client_gone(r);
+    if (j->has_piece)
+        wake_worker(j->worker);
+}
+
+/* ---- the response, on the loop ---- */
+
+static void on_stall(struct timer *timer)
+{
+    struct job *j = container_of(timer, struct job, stall);
+
+    if (http_waits_for_client(j->request))
+        http_abort(j->request);
+}
+
+static bool take_piece(struct http_body *body, struct bytes *to)
+{
+    struct job *j = container_of(body, struct job, body);
+
+    if (!j->has_piece)
+        return true;
+    bytes_add(to, j->public.out.p, j->public.out.len);
+    j->has_piece = false;
+    if (j->worker)
+        wake_worker(j->worker);
+    return j->worker != NULL;
+}
+
+static void on_body_ended(struct http_body *body)
+{
+    (void)body; /* on_request_ended() follows */
+}
+
+static void send_piece(struct job *j)
+{
+    j->has_piece = true;
+    timer_set(j->all->loop, &j->stall, loop_now(j->all->loop) + STALL_MS * NS_PER_MS);
+    if (j->public.has_flushed)
+        http_resume(j->request);
+    else
+        http_respond_in_pieces(j->request, j->public.type, &j->body);
+}
+
+/* ---- memory, on the loop ---- */
+
+static size_t count_job_bytes(struct list *link)
+{
+    const struct worker *w = container_of(link, struct worker, link);
+
+    return w->job->is_too_large ? 0 : heap_used(w->heap);
+}
+
+/* Each statement is bounded, but many large ones are too much. Then those above the mean are ended. */
+static void on_memory_check(struct timer *timer)
+{
+    struct sql_workers *all = container_of(timer, struct sql_workers, memory_check);
+    size_t total = 0, n = 0;
+
+    list_each (it, &all->busy) {
+        total += count_job_bytes(it);
+        n++;
+    }
+    list_each (it, &all->busy) {
+        struct worker *w = container_of(it, struct worker, link);
+
+        if (total <= BUSY_BYTES_MAX || count_job_bytes(it) < total / n)
+            continue;
+        w->job->is_too_large = true;
+        sql_cluster_set_interrupted(w->cluster, true);
+        if (w->job->request)
+            on_stall(&w->job->stall);
+    }
+    if (n > 0)
+        timer_set(all->loop, timer, loop_now(all->loop) + MEMORY_CHECK_MS * NS_PER_MS);
+}
+
+/* ---- messages of a worker, on the loop ---- */
+
+static void on_flush(struct msg *msg)
+{
+    struct worker *w = container_of(msg, struct worker, msg);
+
+    if (w->job->request)
+        send_piece(w->job);
+    else
+        wake_worker(w);
+}
+
+/* As with turns, a user gets a place only while more than three times its own are free. */
+static void on_endless(struct msg *msg)
+{
+    struct worker *w = container_of(msg, struct worker, msg);
+    int n_free = SQL_ENDLESS_MAX, n_own = 0;
+
+    list_each (it, &w->all->busy) {
+        const struct job *other = container_of(it, struct worker, link)->job;
+
+        n_free -= other->is_endless;
+        n_own += other->is_endless && strcmp(other->public.principal, w->job->public.principal) == 0;
+    }
+    w->job->is_endless = n_free > (w->all->shared->has_logins ? 3 * n_own : 0);
+    if (w->job->is_endless)
+        give_turn_back(w->job);
+    wake_worker(w);
+}
+
+static void on_close_query(struct msg *msg)
+{
+    struct worker *w = container_of(msg, struct worker, msg);
+
+    list_each (it, &w->all->busy) {
+        const struct worker *other = container_of(it, struct worker, link);
+
+        if (strcmp(other->job->public.id, w->job->id_to_close) == 0 &&
+            strcmp(other->job->public.principal, w->job->public.principal) == 0) {
+            sql_cluster_set_interrupted(other->cluster, true);
+            w->job->id_to_close = NULL;
+            break;
+        }
+    }
+    wake_worker(w);
+}
+
+static void on_job_done(struct msg *msg)
+{
+    struct worker *w = container_of(msg, struct worker, msg);
+    struct job *j = w->job;
+
+    w->job = NULL;
+    j->worker = NULL;
+    list_remove(&w->link);
+    if (w->all->stopped || w->all->n_idle == IDLE_MAX) {
+        wake_worker(w);
+    } else {
+        list_add_first(&w->all->idle, &w->link);
+        w->all->n_idle++;
+    }
+    if (!j->request)
+        free_job(j);
+    else if (j->public.has_flushed)
+        send_piece(j);
+    else
+        http_respond(j->request, j->public.status, j->public.type, bytes_slice(&j->public.out));
+}
+
+static void on_thread_ended(struct msg *msg)
+{
+    struct worker *w = container_of(msg, struct worker, msg);
+    struct sql_workers *all = w->all;
+
+    ASSERT(pthread_join(w->thread, NULL) == 0);
+    heap_drop(w->heap);
+    heap_free(all->shared->heap, w);
+    if (--all->n_workers == 0 && all->stopped)
+        loop_return(all->stopped);
+}
+
+/* ---- a worker ---- */
+
+static void wait_for_loop(struct worker *w)
+{
+    while (sem_wait(&w->wake) != 0)
+        continue; /* a signal has interrupted it */
+}
+
+static void call_loop(struct worker *w, msg_fn run)
+{
+    loop_post(w->all->loop, &w->msg, run);
+    wait_for_loop(w);
+}
+
+bool sql_job_has_right(struct sql_job *job, enum sql_right right, const char *topic, struct sql_error *e)
+{
+    const struct sql_identity who = {job->principal, container_of(job, struct job, public)->host};
+
+    return sql_rights_check(job->shared->rights, who, right, topic, sql_cluster_monotonic_ms(job->cluster),
+                            e);
+}
+
+static bool check_caller(struct sql_caller *caller, enum sql_right right, const char *topic,
+                         struct sql_error *e)
+{
+    struct job *j = container_of(caller, struct job, caller);
+    struct arena *a = &j->public.arena;
+
+    if (!sql_job_has_right(&j->public, right, topic, e))
+        return false;
+    if (right == SQL_RIGHT_READ)
+        *vector_add(a, &j->read_topics) = arena_str(a, SLICE(topic));
+    return true;
+}
+
+void sql_job_flush(struct sql_job *job)
+{
+    struct job *j = container_of(job, struct job, public);
+
+    if (job->out.len > 0) {
+        call_loop(j->worker, on_flush);
+        job->out.len = 0;
+        job->has_flushed = true;
+    }
+    if (j->has_lost_client)
+        sql_cluster_set_interrupted(job->cluster, true);
+    for (int i = 0; i < j->read_topics.n; i++)
+        if (!sql_job_has_right(job, SQL_RIGHT_READ, j->read_topics.v[i], &j->lost_right))
+            sql_cluster_set_interrupted(job->cluster, true);
+}
+
+bool sql_job_allow_statement(struct sql_job *job, const struct sql_statement *s, struct sql_error *e)
+{
+    struct job *j = container_of(job, struct job, public);
+    const bool is_endless =
+        s->kind == SQL_STATEMENT_PRINT || (s->kind == SQL_STATEMENT_QUERY && s->query->emit != SQL_EMIT_NONE);
+
+    j->read_topics.n = 0;
+    if (!is_endless || j->is_endless)
+        return true;
+    call_loop(j->worker, on_endless);
+    return j->is_endless ||
+           sql_fail(e, "too many push queries are running on this server; end one, and try again");
+}
+
+bool sql_job_close_query(struct sql_job *job, const char *id)
+{
+    struct job *j = container_of(job, struct job, public);
+
+    j->id_to_close = id;
+    call_loop(j->worker, on_close_query);
+    return !j->id_to_close;
+}
+
+void sql_job_explain_error(struct sql_job *job, struct sql_error *e)
+{
+    const struct job *j = container_of(job, struct job, public);
+
+    if (e->interrupted && j->lost_right.message[0])
+        *e = j->lost_right;
+    else if (e->interrupted && j->is_too_large)
+        sql_fail(e, "the server's statements need more than 1 GiB together, and this is one of the largest");
+}
+
+/* The handler gets an arena in the worker's heap, so that the memory check sees its trees and plans. */
+static void run_handler(struct worker *w)
+{
+    struct sql_job *job = &w->job->public;
+    const struct arena of_request = job->arena;
+
+    arena_init(&job->arena, w->heap, SIZE_MAX);
+    w->job->handler->run(job);
+    arena_drop(&job->arena);
+    job->arena = of_request;
+}
+
+static void *run_worker(void *worker)
+{
+    struct worker *w = worker;
+    const struct sql_shared *shared = w->all->shared;
+    struct sql_engine *engine = sql_engine_new(w->heap, w->cluster, &shared->engine);
+
+    for (wait_for_loop(w); w->job; call_loop(w, on_job_done)) {
+        w->job->public.cluster = w->cluster;
+        w->job->public.engine = engine;
+        sql_engine_reset(engine,
+                         shared->has_logins || sql_rights_have_acls(shared->rights) ? &w->job->caller : NULL);
+        run_handler(w);
+    }
+    sql_engine_drop(engine);
+    sql_cluster_close_fork(w->cluster);
+    loop_post(w->all->loop, &w->msg, on_thread_ended);
+    return NULL;
+}
+
+/* ---- the start of a job, on the loop ---- */
+
+/* NULL: the system has no thread. */
+static struct worker *start_worker(struct sql_workers *all)
+{
+    struct worker *w = heap_alloc(all->shared->heap, sizeof(*w));
+    pthread_attr_t attributes;
+
+    *w = (struct worker){
+        .all = all, .heap = heap_part(all->shared->heap), .cluster = sql_cluster_fork(all->shared->cluster)};
+    ASSERT(sem_init(&w->wake, 0, 0) == 0);
+    ASSERT(pthread_attr_init(&attributes) == 0 && pthread_attr_setstacksize(&attributes, STACK_BYTES) == 0);
+    const int error = pthread_create(&w->thread, &attributes, run_worker, w);
+    pthread_attr_destroy(&attributes);
+    if (error) {
+        sql_cluster_close_fork(w->cluster);
+        heap_drop(w->heap);
+        heap_free(all->shared->heap, w);
+        return NULL;
+    }
+    all->n_workers++;
+    return w;
+}
+
+static struct worker *take_worker(struct sql_workers *all)
+{
+    if (all->n_idle == 0)
+        return all->n_workers < WORKERS_MAX && !all->stopped ? start_worker(all) : NULL;
+    struct worker *w = container_of(all->idle.next, struct worker, link);
+
+    list_remove(&w->link);
+    all->n_idle--;
+    return w;
+}
+
+void sql_workers_serve(struct http_request *r)
+{
+    struct job *j = r->state;
+    struct arena *a = &j->public.arena;
+    struct worker *w = j->worker = take_worker(j->all);
+    uint64_t random;
+
+    if (!w) {
+        http_respond_text(r, 503, "Too many requests are running. Try again.");
+        return;
+    }
+    io_random(j->all->io, &random, sizeof(random));
+    j->public.id = arena_printf(a, "transient_%" PRIu64, random);
+    j->public.body = arena_copy(a, r->body);
+    j->public.accept = arena_str(a, http_header(r, "Accept"));
+    w->job = j;
+    if (list_empty(&j->all->busy))
+        timer_set(j->all->loop, &j->all->memory_check, loop_now(j->all->loop) + MEMORY_CHECK_MS * NS_PER_MS);
+    list_add(&j->all->busy, &w->link);
+    sql_cluster_set_interrupted(w->cluster, false);
+    http_watch_client(r, on_client_gone);
+    wake_worker(w);
+}
+
+static void begin_turn(struct http_turn *turn)
+{
+    struct job *j = turn->request->state;
+
+    j->turn = turn;
+    http_admit(turn->request);
+}
+
+void sql_workers_admit(struct sql_workers *all, struct http_request *r, const char *principal)
+{
+    struct heap *heap = all->shared->heap;
+    struct job *j = heap_alloc(heap, sizeof(*j));
+    struct http_turn *turn = arena_alloc(&r->arena, sizeof(*turn));
+
+    *j = (struct job){
+        .public = {.shared = all->shared, .status = 200, .type = "application/json", .out.heap = heap},
+        .all = all,
+        .handler = r->route->data,
+        .request = r,
+        .body = {.more = take_piece, .end = on_body_ended, .is_live = true, .marks_end = true},
+        .stall.fire = on_stall};
+    arena_init(&j->public.arena, heap, SIZE_MAX);
+    ip_text(r->peer.ip, j->host);
+    j->public.principal = arena_str(&j->public.arena, SLICE(principal));
+    j->caller = (struct sql_caller){.principal = j->public.principal, .host = j->host, .check = check_caller};
+    r->state = j;
+    r->on_end = on_request_ended;
+    *turn = (struct http_turn){.request = r, .begin = begin_turn};
+    http_queue_add(&all->turns, SLICE(all->shared->has_logins ? principal : j->host), turn);
+}
+
+/* ---- all workers ---- */
+
+struct sql_workers *sql_workers_new(struct io *io, struct loop *loop, const struct sql_shared *shared)
+{
+    struct sql_workers *all = heap_alloc(shared->heap, sizeof(*all));
+
+    *all =
+        (struct sql_workers){.io = io, .loop = loop, .shared = shared, .memory_check.fire = on_memory_check};
+    http_queue_init(&all->turns, io, loop, SQL_TURNS, SQL_WAITING_MAX);
+    list_init(&all->idle);
+    list_init(&all->busy);
+    return all;
+}
+
+void sql_workers_stop(struct sql_workers *all, struct msg *call)
+{
+    all->stopped = call;
+    timer_stop(&all->memory_check);
+    http_queue_stop(&all->turns);
+    list_each (it, &all->busy)
+        sql_cluster_set_interrupted(container_of(it, struct worker, link)->cluster, true);
+    while (all->n_idle > 0)
+        wake_worker(take_worker(all));
+    if (all->n_workers == 0)
+        loop_return(call);
+}
+
+void sql_workers_drop(struct sql_workers *all)
+{
+    http_queue_drop(&all->turns);
+    heap_free(all->shared->heap, all);
+}

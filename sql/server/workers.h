@@ -1,0 +1,70 @@
+/* Engines block, so each request that needs one becomes a job on a thread of its own. A worker keeps its engine and its connections for
+ * later jobs.
+ *
+ *   the loop:   sql_workers_admit() ─► a turn ─► the body ─► sql_workers_serve()     sends a piece         sends the rest
+ *   a worker:                                                  └─► the handler ─► sql_job_flush() ─► … ─► returns
+ *
+ * Memory: a job has one piece of its response. While the client doesn't read, the handler waits.
+ * Always: 1. users take turns (net/http/queue.h). An endless query has a place of another kind, so that it delays no other request
+ *         2. a query is interrupted when its client leaves or hasn't read for a minute, or its caller may no longer read a topic */
+#pragma once
+#include "net/http/server.h"
+#include "sql/engine.h"
+#include "sql/server/rights.h"
+
+enum { SQL_TURNS = 64, SQL_ENDLESS_MAX = 64, SQL_WAITING_MAX = 256 };
+
+/* What all handlers share. Any thread may use its parts. */
+struct sql_shared {
+    struct heap *heap;
+    struct sql_cluster *cluster; /* only to fork it */
+    struct sql_options engine;
+    struct sql_rights *rights;
+    struct sql_commands *commands;
+    bool has_logins;
+};
+
+/* ---- on a worker ---- */
+
+struct sql_job {
+    const struct sql_shared *shared;
+    struct sql_cluster *cluster;
+    struct sql_engine *engine; /* it has no settings yet, and checks the caller's rights */
+    struct arena arena;        /* until the handler returns; its heap counts for the limit on memory */
+    const char *id, *principal;
+    struct slice body;
+    const char *accept;
+    /* The response. After a flush, its status is 200 and its type is fixed. */
+    int status;
+    const char *type;
+    struct bytes out;
+    bool has_flushed;
+};
+
+/* The `data` of a route. */
+struct sql_handler {
+    void (*run)(struct sql_job *job);
+    bool ends_with_client; /* else only a flush notices that the client has gone, so short work is finished */
+};
+
+/* Sends and empties `out`; call it several times a second, for rule 2. */
+void sql_job_flush(struct sql_job *job);
+/* Call it before a statement runs. A push query or PRINT fails here if too many are running. */
+bool sql_job_allow_statement(struct sql_job *job, const struct sql_statement *statement, struct sql_error *e);
+bool sql_job_has_right(struct sql_job *job, enum sql_right right, const char *topic, struct sql_error *e);
+/* Interrupts that job; false: the caller has none such. */
+bool sql_job_close_query(struct sql_job *job, const char *id);
+/* Replaces an interruption by its reason, if the caller has lost a right. */
+void sql_job_explain_error(struct sql_job *job, struct sql_error *e);
+
+/* ---- on the server's loop ---- */
+
+struct sql_workers;
+/* On any thread. */
+struct sql_workers *sql_workers_new(struct io *io, struct loop *loop, const struct sql_shared *shared);
+/* Interrupts all jobs; close the connections as well. */
+void sql_workers_stop(struct sql_workers *all, struct msg *call);
+void sql_workers_drop(struct sql_workers *all); /* on any thread, after the last request */
+
+void sql_workers_admit(struct sql_workers *all, struct http_request *r, const char *principal);
+void sql_workers_serve(struct http_request *r);

@@ -1,0 +1,288 @@
+/* The service's thread. In each round it reads the queries and the group's members, and starts and stops workers to match them. */
+#include "base/text/text.h"
+#include "sql/service/members.h"
+#include "sql/service/worker.h"
+#include <dirent.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <unistd.h>
+
+enum { ROUND_MS = 250, RETRY_MS = 1000 };
+
+struct sql_service {
+    struct sql_workplace place;
+    struct sql_cluster *cluster, *reporter_cluster;
+    pthread_t thread;
+    atomic_bool is_healthy;
+    struct arena arena, scratch;
+
+    struct sql_server self;
+    const char *group, *member_name, *subscribed_topic;
+    struct sql_membership *membership;
+    struct sql_catalog *catalog; /* NULL: it has the queries of a file */
+    struct sql_catalog_image file;
+    int64_t swept_version;
+    VECTOR(struct sql_worker *) workers;
+};
+
+static const struct sql_catalog_image *get_image(const struct sql_service *s)
+{
+    return s->catalog ? sql_catalog_image(s->catalog) : &s->file;
+}
+
+static int find_query(const struct sql_catalog_image *image, struct slice state_topic)
+{
+    for (int i = 0; i < image->queries.n; i++)
+        if (slice_is(state_topic, image->queries.v[i].definition->state_topic))
+            return i;
+    return -1;
+}
+
+/* ---- workers ---- */
+
+/* Returns a flag for each query. */
+static bool *find_own_queries(struct sql_service *s, const struct sql_servers *members)
+{
+    const struct sql_catalog_image *image = get_image(s);
+    const int n = image->queries.n;
+    const char **names = arena_alloc(&s->scratch, n * sizeof(*names));
+    bool *is_own = arena_alloc(&s->scratch, n * sizeof(*is_own));
+
+    for (int i = 0; i < n; i++)
+        names[i] = image->queries.v[i].definition->state_topic;
+
+    const int *owners = sql_members_assign(&s->scratch, members, names, n);
+
+    for (int i = 0; i < n; i++)
+        is_own[i] = owners[i] >= 0 && strcmp(members->v[owners[i]].id, s->self.id) == 0;
+    return is_own;
+}
+
+static void remove_worker(struct sql_service *s, int index, enum sql_farewell unless_gone)
+{
+    struct sql_worker *w = s->workers.v[index];
+
+    sql_worker_stop(w, find_query(get_image(s), SLICE(w->definition->state_topic)) < 0 ? SQL_QUERY_ENDS
+                                                                                       : unless_gone);
+    vector_remove(&s->workers, index, 1);
+    s->swept_version = -1;
+}
+
+static bool has_same_feeders(struct sql_service *s, const struct sql_worker *w)
+{
+    const struct sql_feeders feeders = sql_feeders_find(&s->scratch, get_image(s), w->definition);
+
+    return sql_feeders_equal(&feeders, &w->feeders);
+}
+
+/* Also clears the flags of the queries that still have workers. It waits for none, because one record may take very long. */
+static void stop_other_workers(struct sql_service *s, bool *is_own)
+{
+    const struct sql_catalog_image *image = get_image(s);
+
+    for (int i = s->workers.n - 1; i >= 0; i--) {
+        struct sql_worker *w = s->workers.v[i];
+        const int at = find_query(image, SLICE(w->definition->state_topic));
+
+        if (at >= 0 && is_own[at] && image->queries.v[at].version == w->version && has_same_feeders(s, w)) {
+            w->is_paused = image->queries.v[at].is_paused;
+        } else if (!sql_cluster_is_interrupted(w->cluster)) {
+            sql_cluster_set_interrupted(w->cluster, true);
+            sql_workplace_notice(&s->place, "%s: %s", w->definition->id,
+                                 at < 0 ? "terminated"
+                                 : is_own[at]
+                                     ? "starts again, because it or the queries that feed it have changed"
+                                     : "moves to another server");
+        }
+        if (w->has_ended)
+            remove_worker(s, i, SQL_QUERY_MOVES);
+        else if (at >= 0)
+            is_own[at] = false;
+    }
+}
+
+static bool start_workers(struct sql_service *s, const bool *is_wanted, struct sql_error *e)
+{
+    const struct sql_catalog_image *image = get_image(s);
+
+    for (int i = 0; i < image->queries.n; i++) {
+        if (!is_wanted[i])
+            continue;
+
+        const struct sql_feeders feeders =
+            sql_feeders_find(&s->scratch, image, image->queries.v[i].definition);
+        struct sql_worker *w = sql_worker_start(&s->place, &image->queries.v[i], &feeders, e);
+
+        if (!w)
+            return false;
+        *vector_add(&s->arena, &s->workers) = w;
+    }
+    return true;
+}
+
+/* Removes the files of queries that are gone, also of those that ended while this process didn't run. */
+static void sweep_files(struct sql_service *s)
+{
+    const struct sql_catalog_image *image = get_image(s);
+    const char *path = s->place.options.state_dir;
+    DIR *directory = s->catalog && path && image->version != s->swept_version ? opendir(path) : NULL;
+
+    if (!directory)
+        return;
+    for (const struct dirent *file; (file = readdir(directory));) {
+        const char *name = file->d_name, *dot = strrchr(name, '.');
+
+        if (dot && slice_starts_with(SLICE(name), SQL_INTERNAL_PREFIX) &&
+            slice_starts_with(SLICE(dot), ".db") && find_query(image, slice_of(name, dot - name)) < 0)
+            (void)unlinkat(dirfd(directory), name, 0);
+    }
+    closedir(directory);
+    s->swept_version = image->version;
+}
+
+/* ---- rounds ---- */
+
+static bool stay_in_group(struct sql_service *s, struct sql_error *e)
+{
+    if (!s->membership && sql_reports_create_topic(s->cluster, &s->scratch, s->place.options.service_id, e))
+        s->membership = sql_group_join(s->cluster, s->group, s->subscribed_topic, s->member_name, e);
+    if (s->membership && !sql_group_stay(s->membership, e)) {
+        sql_group_leave(s->membership);
+        s->membership = NULL;
+    }
+    return s->membership != NULL;
+}
+
+/* After an error the workers go on as they are. */
+static bool run_round(struct sql_service *s, struct sql_error *e)
+{
+    const int64_t began_ms = sql_cluster_monotonic_ms(s->cluster);
+    struct sql_servers members;
+
+    arena_reset(&s->scratch);
+    if (s->catalog && !sql_catalog_refresh(s->catalog, e))
+        return false;
+    if (s->self.is_prompt && !s->membership && get_image(s)->queries.n == 0)
+        return true; /* a prompt that only reads creates nothing */
+    if (!stay_in_group(s, e) || !sql_members_list(s->cluster, &s->scratch, s->group, &members, e))
+        return false;
+
+    bool *is_own = find_own_queries(s, &members);
+
+    stop_other_workers(s, is_own);
+    sweep_files(s);
+    s->place.confirmed_ms = began_ms;
+    s->is_healthy = sql_members_have(&members, SLICE(s->self.id));
+    return start_workers(s, is_own, e);
+}
+
+static void *run_service(void *arg)
+{
+    struct sql_service *s = arg;
+    struct sql_error e, last = {0};
+    bool ok;
+
+    do {
+        if ((ok = run_round(s, &e))) {
+            last.message[0] = '\0';
+            continue;
+        }
+        s->is_healthy = false;
+        if (s->self.is_prompt && e.is_denied) /* its user leaves the queries to servers */
+            break;
+        if (!e.interrupted && strcmp(e.message, last.message) != 0 && (!s->self.is_prompt || s->membership))
+            sql_workplace_notice(&s->place, "%s; trying again", e.message);
+        last = e;
+    } while (sql_cluster_sleep_until(s->cluster,
+                                     sql_cluster_monotonic_ms(s->cluster) + (ok ? ROUND_MS : RETRY_MS)));
+
+    for (int i = 0; i < s->workers.n; i++)
+        sql_cluster_set_interrupted(s->workers.v[i]->cluster, true);
+    while (s->workers.n > 0)
+        remove_worker(s, s->workers.n - 1, SQL_QUERY_STAYS);
+    sql_group_leave(s->membership);
+    return NULL;
+}
+
+/* ---- starting and stopping ---- */
+
+/* Servers with other files can't run these queries, so each list has a group of its own. */
+static void use_file(struct sql_service *s, const struct sql_service_options *o)
+{
+    uint64_t hash = 0;
+
+    for (int i = 0; i < o->n_definitions; i++) {
+        vector_add(&s->arena, &s->file.queries)->definition = o->definitions[i];
+        hash = map_hash(hash, SLICE(o->definitions[i]->state_topic));
+    }
+    s->group = arena_printf(&s->arena, "%s-%016" PRIx64, s->group, hash);
+}
+
+/* The files get a directory of their own, which can be swept. */
+static void use_catalog(struct sql_service *s, const struct sql_service_options *o)
+{
+    s->catalog = sql_catalog_new(s->place.heap, s->cluster, o->service_id);
+    if (o->state_dir)
+        s->place.options.state_dir = arena_printf(&s->arena, "%s/service-%s", o->state_dir, o->service_id);
+}
+
+static void free_service(struct sql_service *s)
+{
+    sql_reporter_drop(s->place.reporter);
+    sql_catalog_drop(s->catalog);
+    sql_cluster_close_fork(s->reporter_cluster);
+    sql_cluster_close_fork(s->cluster);
+    arena_drop(&s->scratch);
+    arena_drop(&s->arena);
+    heap_free(s->place.heap, s);
+}
+
+struct sql_service *sql_service_start(struct heap *heap, struct sql_cluster *cluster,
+                                      const struct sql_service_options *options, struct sql_error *e)
+{
+    struct sql_service *s = heap_alloc(heap, sizeof(*s));
+    sigset_t all, before;
+
+    arena_init(&s->arena, heap, SIZE_MAX);
+    arena_init(&s->scratch, heap, SIZE_MAX);
+    s->cluster = sql_cluster_fork(cluster);
+    s->reporter_cluster = sql_cluster_fork(cluster);
+    s->place =
+        (struct sql_workplace){heap, cluster, *options,
+                               .reporter = sql_reporter_new(heap, s->reporter_cluster, options->service_id)};
+    s->self = (struct sql_server){options->name,
+                                  arena_printf(&s->arena, "%016" PRIx64, sql_cluster_random(cluster)),
+                                  options->is_prompt};
+    s->member_name = sql_member_name(&s->arena, &s->self);
+    s->group = sql_members_group(&s->arena, options->service_id);
+    s->subscribed_topic = sql_report_topic(&s->arena, options->service_id);
+    if (options->definitions)
+        use_file(s, options);
+    else
+        use_catalog(s, options);
+
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    const int error = pthread_create(&s->thread, NULL, run_service, s);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    if (!error)
+        return s;
+    sql_fail(e, "can't start a thread for the persistent queries: %s", strerror(error));
+    free_service(s);
+    return NULL;
+}
+
+void sql_service_stop(struct sql_service *s)
+{
+    if (!s)
+        return;
+    sql_cluster_set_interrupted(s->cluster, true);
+    sql_cluster_set_interrupted(s->reporter_cluster, true);
+    pthread_join(s->thread, NULL);
+    free_service(s);
+}
+
+bool sql_service_is_healthy(const struct sql_service *s)
+{
+    return s->is_healthy;
+}

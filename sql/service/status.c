@@ -1,0 +1,69 @@
+/* Completes the reports of queries by what the group and the topics say now. If the user may not ask those, a report stays as it is. */
+#include "sql/running/reporter.h"
+#include "sql/service/members.h"
+
+bool sql_status_list_servers(struct sql_cluster *c, struct arena *a, const char *service_id,
+                             struct sql_servers *out, struct sql_error *e)
+{
+    return sql_members_list(c, a, sql_members_group(a, service_id), out, e);
+}
+
+static bool has_server(const struct sql_servers *servers, const char *name)
+{
+    for (int i = 0; name && i < servers->n; i++)
+        if (strcmp(servers->v[i].name, name) == 0)
+            return true;
+    return false;
+}
+
+static bool has_topic(const struct sql_topics *topics, const char *name)
+{
+    for (int i = 0; i < topics->n; i++)
+        if (strcmp(topics->v[i].name, name) == 0)
+            return true;
+    return false;
+}
+
+static bool measure_lag(struct sql_cluster *c, struct arena *a, struct sql_report *r, struct sql_error *e)
+{
+    int64_t lag = 0;
+
+    for (int i = 0; i < r->inputs.n; i++) {
+        struct sql_offsets ends;
+
+        if (!sql_cluster_list_offsets(c, a, r->inputs.v[i].topic, SQL_LAST_STABLE, &ends, e))
+            return false;
+        lag += sql_report_input_lag(&r->inputs.v[i], ends.sum);
+    }
+    r->lag = r->inputs.n > 0 ? lag : -1;
+    return true;
+}
+
+bool sql_status_read(struct sql_cluster *c, struct arena *a, const char *service_id, struct sql_reports *out,
+                     struct sql_error *e)
+{
+    struct sql_servers servers;
+    struct sql_topics topics;
+    struct sql_error why;
+    bool is_available = true; /* each further request would wait for its timeout */
+
+    if (!sql_reports_read(c, a, service_id, out, e) ||
+        (out->n > 0 && !sql_cluster_list_topics(c, a, &topics, e)))
+        return false;
+
+    const bool knows_servers = out->n > 0 && sql_status_list_servers(c, a, service_id, &servers, &why);
+
+    for (int i = out->n - 1; i >= 0; i--) {
+        struct sql_report *r = &out->v[i];
+
+        if (knows_servers && !r->is_headless && !has_server(&servers, r->server)) {
+            r->server = NULL;
+            r->state = r->state == SQL_QUERY_RUNNING ? SQL_QUERY_WAITING : r->state;
+        }
+        if (r->is_headless && !has_topic(&topics, r->state_topic))
+            vector_remove(out, i, 1);
+        else if (r->state != SQL_QUERY_RUNNING && is_available)
+            is_available = measure_lag(c, a, r, &why) || !why.retriable;
+    }
+    return true;
+}

@@ -1,0 +1,188 @@
+/* The thread of one query. */
+#include "sql/service/worker.h"
+#include <stdarg.h>
+#include <stdio.h>
+
+enum { RIGHTS_INTERVAL_MS = 10000, RIGHTS_RETRY_MS = 1000 };
+
+void sql_workplace_notice(const struct sql_workplace *place, const char *fmt, ...)
+{
+    char text[2048];
+    va_list args;
+
+    va_start(args, fmt);
+    vsnprintf(text, sizeof(text), fmt, args);
+    va_end(args);
+    if (place->options.notice)
+        place->options.notice(place->options.user, text);
+}
+
+static void on_notice(struct sql_output *o, const char *text)
+{
+    sql_workplace_notice(((struct sql_worker *)o)->place, "%s", text);
+}
+
+static int64_t now_ms(const struct sql_worker *w)
+{
+    return sql_cluster_monotonic_ms(w->cluster);
+}
+
+static bool rest(const struct sql_worker *w)
+{
+    return sql_cluster_sleep_until(w->cluster, now_ms(w) + SQL_TASK_PACE_MS);
+}
+
+static void check_rights(struct sql_worker *w)
+{
+    const struct sql_service_options *o = &w->place->options;
+    struct sql_error e = {0};
+    const bool ok = o->check_rights
+                        ? o->check_rights(o->user, w->definition, &e)
+                        : !w->definition->creator ||
+                              sql_fail(&e, "only a server with logins can check the rights of its creator");
+
+    w->rights_due_ms = now_ms(w) + (!ok && e.retriable ? RIGHTS_RETRY_MS : o->rights_interval_ms ?: RIGHTS_INTERVAL_MS);
+    if (!ok && e.retriable && w->has_rights)
+        return;
+    if (!ok && (w->has_rights || strcmp(e.message, w->refusal.message) != 0))
+        sql_workplace_notice(w->place, "%s: paused: %s", w->definition->id, e.message);
+    w->has_rights = ok;
+    w->refusal = e;
+}
+
+static bool may_run(struct sql_worker *w)
+{
+    if (w->is_paused)
+        return false;
+    if (now_ms(w) >= w->rights_due_ms)
+        check_rights(w);
+    return w->has_rights;
+}
+
+static enum sql_step take_step(struct sql_worker *w, struct sql_feeder_watch *watch, struct sql_error *e)
+{
+    const char *awaited;
+
+    if (!sql_feeder_watch_check(watch, &awaited, e))
+        return SQL_STEP_FAILED;
+    return awaited ? sql_task_hold(w->task, awaited, e) : sql_task_step(w->task, e);
+}
+
+/* Succeeds when the query has to pause or end. */
+static bool run_task(struct sql_worker *w, struct sql_error *e)
+{
+    struct sql_feeder_watch *watch =
+        sql_feeder_watch_new(w->place->heap, w->cluster, w->place->options.service_id, &w->feeders);
+    enum sql_step step = sql_task_start(w->task, e) ? SQL_STEP_BUSY : SQL_STEP_FAILED;
+
+    while (step != SQL_STEP_FAILED && may_run(w))
+        if ((step = take_step(w, watch, e)) == SQL_STEP_IDLE && !rest(w))
+            break;
+    sql_feeder_watch_drop(watch);
+    sql_task_stop(w->task);
+    return step != SQL_STEP_FAILED;
+}
+
+/* A query that has moved or was terminated fails too. So the error counts only once the service has confirmed the worker. */
+static void back_off(struct sql_worker *w, int delay_ms, const struct sql_error *e)
+{
+    const int64_t failed_ms = now_ms(w);
+
+    do {
+        if (!rest(w))
+            return;
+    } while (w->place->confirmed_ms <= failed_ms);
+    sql_workplace_notice(w->place, "%s: %s; trying again in %d s", w->definition->id, e->message,
+                         delay_ms / 1000);
+    do
+        sql_task_report(w->task, SQL_QUERY_ERROR, e->message);
+    while (rest(w) && !w->is_paused && now_ms(w) < failed_ms + delay_ms);
+}
+
+static void *run_worker(void *arg)
+{
+    struct sql_worker *w = arg;
+    struct sql_error e;
+    int delay_ms = 0;
+
+    do {
+        const int64_t began_ms = now_ms(w);
+
+        if (!may_run(w)) {
+            sql_task_report(w->task, SQL_QUERY_PAUSED,
+                            w->is_paused || !w->refusal.message[0] ? NULL : w->refusal.message);
+        } else if (!run_task(w, &e)) {
+            delay_ms = sql_task_next_delay(delay_ms, now_ms(w) - began_ms);
+            back_off(w, delay_ms, &e);
+        }
+    } while (rest(w));
+    w->has_ended = true;
+    return NULL;
+}
+
+/* Then an INSERT INTO of the same file may have started first. */
+static bool shares_sink(const struct sql_service_options *o, const struct sql_definition *d)
+{
+    for (int i = 0; i < o->n_definitions; i++)
+        if (o->definitions[i] != d && strcmp(o->definitions[i]->sink->topic, d->sink->topic) == 0)
+            return true;
+    return false;
+}
+
+static void free_worker(struct sql_worker *w)
+{
+    sql_task_close(w->task);
+    sql_cluster_close_fork(w->cluster);
+    arena_drop(&w->arena);
+    heap_free(w->place->heap, w);
+}
+
+struct sql_worker *sql_worker_start(struct sql_workplace *place, const struct sql_stored_query *query,
+                                    const struct sql_feeders *feeders, struct sql_error *e)
+{
+    const struct sql_service_options *o = &place->options;
+    struct sql_worker *w = heap_alloc(place->heap, sizeof(*w));
+
+    *w = (struct sql_worker){.output.notice = on_notice,
+                             .place = place,
+                             .cluster = sql_cluster_fork(place->cluster),
+                             .version = query->version,
+                             .is_paused = query->is_paused};
+    arena_init(&w->arena, place->heap, SIZE_MAX);
+    w->definition = sql_definition_copy(&w->arena, query->definition);
+    for (int i = 0; i < feeders->n; i++)
+        *vector_add(&w->arena, &w->feeders) = sql_definition_copy(&w->arena, feeders->v[i]);
+
+    const struct sql_runner runner = {.heap = place->heap,
+                                      .cluster = w->cluster,
+                                      .output = &w->output,
+                                      .service_id = o->service_id,
+                                      .state_dir = o->state_dir};
+    const struct sql_task_options options = {.owner = sql_owner_new(w->cluster),
+                                             .reporter = place->reporter,
+                                             .server = o->name,
+                                             .is_in_catalog = !o->definitions,
+                                             .needs_empty_sink =
+                                                 o->definitions && !shares_sink(o, query->definition)};
+
+    w->task = sql_task_new(&runner, w->definition, &options);
+
+    const int error = pthread_create(&w->thread, NULL, run_worker, w);
+
+    if (!error)
+        return w;
+    sql_fail(e, "can't start a thread for %s: %s", w->definition->id, strerror(error));
+    free_worker(w);
+    return NULL;
+}
+
+void sql_worker_stop(struct sql_worker *w, enum sql_farewell farewell)
+{
+    sql_cluster_set_interrupted(w->cluster, true);
+    pthread_join(w->thread, NULL);
+    if (farewell == SQL_QUERY_ENDS)
+        sql_reporter_send(w->place->reporter, w->definition->state_topic, NULL);
+    else if (farewell == SQL_QUERY_STAYS && !w->is_paused)
+        sql_task_report(w->task, SQL_QUERY_WAITING, NULL);
+    free_worker(w);
+}

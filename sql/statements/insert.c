@@ -1,0 +1,403 @@
+/* INSERT that runs once. It makes all its records before it writes the first, so a wrong row writes nothing. */
+#include "base/containers/list.h"
+#include "sql/formats/codec.h"
+#include "sql/statements/statements.h"
+
+enum { INSERT_MIB_MAX = 64, COLUMNS_MAX = 2000 };
+
+struct insert {
+    struct sql_output output; /* takes the rows of a SELECT */
+    struct sql_run *run;
+    struct sql_context context;
+    const char *topic;
+    int32_t partitions;
+    struct sql_fields fields; /* of a row for an undeclared topic */
+    VECTOR(struct sql_record) records;
+    struct sql_error failure;
+    bool has_failed;
+};
+
+static bool add_record(struct insert *in, struct sql_record record, struct sql_error *e)
+{
+    struct arena *a = in->run->arena;
+
+    record.key = arena_copy(a, record.key);
+    record.value = arena_copy(a, record.value);
+    *vector_add(a, &in->records) = record;
+    arena_reset(&in->context.scratch);
+    if (a->used > INSERT_MIB_MAX << 20)
+        return sql_fail(e,
+                        "the records of one INSERT must fit into %d MiB of memory; use CREATE STREAM … AS "
+                        "SELECT for more",
+                        INSERT_MIB_MAX);
+    return !sql_cluster_is_interrupted(in->run->cluster) || sql_fail_interrupted(e);
+}
+
+static bool write_records(struct insert *in)
+{
+    struct sql_run *r = in->run;
+    struct sql_writer *writer = sql_writer_open(r->cluster, NULL, r->e);
+    bool ok = true;
+
+    if (!writer)
+        return false;
+    for (int i = 0; ok && i < in->records.n; i++)
+        ok = sql_writer_send(writer, in->topic, &in->records.v[i], r->e);
+    ok = ok && sql_writer_commit(writer, r->e);
+
+    const struct sql_offset last = sql_writer_last_written(writer);
+
+    sql_writer_close(writer);
+    if (!ok && !r->e->interrupted && !r->e->is_denied && (in->records.n > 1 || r->e->retriable))
+        return sql_fail(r->e, "%s. Records may have been written nevertheless", r->e->message);
+    r->outcome->message = in->records.n == 1
+                              ? arena_printf(r->arena, "wrote 1 record to %s, partition %d, offset %lld",
+                                             in->topic, last.partition, (long long)last.offset)
+                              : arena_printf(r->arena, "wrote %d records to %s", in->records.n, in->topic);
+    return ok;
+}
+
+/* If *type is NULL, the expression decides it. */
+static bool evaluate(struct insert *in, const struct sql_node *node, const struct sql_type **type,
+                     struct sql_value *out)
+{
+    struct sql_scope scope = {.context = &in->context};
+    struct sql_error *e = in->run->e;
+    const struct sql_expression *x =
+        *type ? sql_compile_as(&scope, node, *type, e) : sql_compile(&scope, node, e);
+
+    if (!x || !sql_evaluate(x, NULL, out, e))
+        return false;
+    *type = sql_expression_type(x);
+    return in->run->arena->used + in->context.scratch.used <= INSERT_MIB_MAX << 20 ||
+           sql_fail_at(e, node->place, "the values of one INSERT must fit into %d MiB", INSERT_MIB_MAX);
+}
+
+static bool check_count(struct sql_run *r, const struct sql_nodes *row, int n_columns)
+{
+    return row->n == n_columns ||
+           sql_fail_at(r->e, row->n > 0 ? row->v[0]->place : r->statement->name.place,
+                       "the number of values is %d, but the number of columns is %d", row->n, n_columns);
+}
+
+static bool take_timestamp(const struct sql_value *value, int64_t *out, struct sql_error *e)
+{
+    if (value->kind == SQL_NULL)
+        return true;
+    *out = value->integer;
+    return ((value->kind == SQL_INTEGER || value->kind == SQL_BIGINT || value->kind == SQL_TIMESTAMP) &&
+            *out >= 0) ||
+           sql_fail(e, "ROWTIME takes the milliseconds since 1970");
+}
+
+/* ---- into a stream or a table ---- */
+
+bool sql_check_insertable(struct sql_run *r, const struct sql_source *target)
+{
+    if (target->is_read_only)
+        return sql_fail_at_name(r, "the %s %s is read-only", sql_source_noun(target), target->name);
+    return sql_check_right(r, SQL_RIGHT_WRITE, target->topic);
+}
+
+/* Where each value of a row goes: the index of a column, or the number of columns for ROWTIME. */
+struct slots {
+    VECTOR(int);
+};
+
+static bool has_slot(const struct slots *slots, int slot)
+{
+    for (int i = 0; i < slots->n; i++)
+        if (slots->v[i] == slot)
+            return true;
+    return false;
+}
+
+static bool add_named_slot(struct sql_run *r, const struct sql_source *target, struct sql_name name,
+                           struct slots *slots)
+{
+    int slot = strcmp(name.text, "ROWTIME") == 0 ? target->columns.n : -1;
+    enum sql_fit best = slot < 0 ? SQL_FIT_NONE : SQL_FIT_EXACT;
+
+    for (int i = 0; i < target->columns.n; i++) {
+        const enum sql_fit fit = sql_name_fit(name, &target->columns.v[i].field);
+
+        if (fit > best && target->columns.v[i].part != SQL_IN_HEADERS) {
+            best = fit;
+            slot = i;
+        }
+    }
+    if (slot < 0)
+        return sql_fail_at(r->e, name.place, "%s has no column %s in its key or value", target->name,
+                           name.text);
+    if (has_slot(slots, slot))
+        return sql_fail_at(r->e, name.place, "the column %s is named twice", name.text);
+    *vector_add(r->arena, slots) = slot;
+    return true;
+}
+
+/* Without names, the key's columns come first. */
+static bool find_slots(struct sql_run *r, const struct sql_source *target, struct slots *slots)
+{
+    const struct sql_names *names = &r->statement->names;
+
+    for (int i = 0; i < names->n; i++)
+        if (!add_named_slot(r, target, names->v[i], slots))
+            return false;
+    for (int i = 0, keys = 0; i < target->columns.n; i++) {
+        const struct sql_column *column = &target->columns.v[i];
+
+        if (names->n == 0 && column->part != SQL_IN_HEADERS)
+            *vector_insert(r->arena, slots, column->part == SQL_IN_KEY ? keys++ : slots->n) = i;
+        else if (target->is_table && column->part == SQL_IN_KEY && !has_slot(slots, i))
+            return sql_fail_at_name(r, "%s is a table, so each row needs its key %s", target->name,
+                                    column->field.name);
+    }
+    return true;
+}
+
+static bool encode_row(struct insert *in, const struct sql_source *target, struct sql_encoder *encoder,
+                       const struct slots *slots, const struct sql_nodes *row)
+{
+    struct sql_run *r = in->run;
+    const int n = target->columns.n;
+    struct sql_value *values = arena_alloc(&in->context.scratch, (n + 1) * sizeof(*values));
+    struct sql_change change = {.values = values, .timestamp = in->context.now_ms};
+    struct sql_record record;
+
+    for (int i = 0; i < row->n; i++) {
+        const struct sql_type *type = slots->v[i] < n ? target->columns.v[slots->v[i]].field.type : NULL;
+
+        if (!evaluate(in, row->v[i], &type, &values[slots->v[i]]))
+            return false;
+    }
+    if (!take_timestamp(&values[n], &change.timestamp, r->e) || !sql_encode(encoder, &change, &record, r->e))
+        return false;
+    if (target->is_table && !record.key.p)
+        return sql_fail_at_name(r, "%s is a table, so its key can't be NULL", target->name);
+    return add_record(in, record, r->e);
+}
+
+static bool encode_declared(struct insert *in, struct sql_source target)
+{
+    struct sql_run *r = in->run;
+    const struct sql_rows *rows = &r->statement->rows;
+    struct slots slots = {0};
+
+    if (target.window.kind)
+        return sql_fail_at_name(r, "the keys of %s have windows, which INSERT … VALUES can't write",
+                                target.name);
+    target.timestamp_column = target.timestamp_format = NULL; /* only readers apply it, as in ksqlDB */
+
+    struct sql_encoder *encoder = sql_encoder_new(r->session->heap, r->cluster, &target);
+    bool ok = find_slots(r, &target, &slots);
+
+    for (int i = 0; ok && i < rows->n; i++)
+        ok = check_count(r, &rows->v[i], slots.n) && encode_row(in, &target, encoder, &slots, &rows->v[i]);
+    sql_encoder_drop(encoder);
+    return ok;
+}
+
+/* ---- into an undeclared topic ---- */
+
+static bool take_bytes(const char *name, const struct sql_value *value, struct slice *out,
+                       struct sql_error *e)
+{
+    if (value->kind != SQL_STRING && value->kind != SQL_BYTES)
+        return value->kind == SQL_NULL ||
+               sql_fail(e, "%s takes a STRING or BYTES; CAST it, or declare the topic with CREATE STREAM",
+                        name);
+    *out = value->bytes.len > 0 ? value->bytes : SLICE("");
+    return true;
+}
+
+static bool take_partition(const struct insert *in, const struct sql_value *value, int32_t *out,
+                           struct sql_error *e)
+{
+    if (value->kind == SQL_NULL)
+        return true;
+    if ((value->kind != SQL_INTEGER && value->kind != SQL_BIGINT) || value->integer < 0 ||
+        value->integer >= in->partitions)
+        return sql_fail(e, "the topic %s has only the partitions 0 to %d", in->topic, in->partitions - 1);
+    *out = (int32_t)value->integer;
+    return true;
+}
+
+static bool take_headers(struct arena *a, const struct sql_value *given, struct sql_record *record,
+                         struct sql_error *e)
+{
+    const struct sql_value list = sql_value_copy(a, given);
+    const int step = list.kind == SQL_MAP ? 2 : 1;
+    VECTOR(struct sql_header) headers = {0};
+    bool ok = list.kind == SQL_MAP || list.kind == SQL_ARRAY;
+
+    for (int i = 0; ok && i < list.items.n; i += step) {
+        const struct sql_value *pair = &list.items.v[i];
+        struct sql_header *header = vector_add(a, &headers);
+
+        if (list.kind == SQL_ARRAY)
+            pair = pair->kind == SQL_STRUCT && pair->items.n == 2 ? pair->items.v : NULL;
+        ok = pair && pair[0].kind == SQL_STRING && take_bytes("a header", &pair[0], &header->name, e) &&
+             take_bytes("a header", &pair[1], &header->value, e);
+    }
+    record->headers = headers.v;
+    record->n_headers = headers.n;
+    return ok || list.kind == SQL_NULL ||
+           sql_fail(e, "ROWHEADERS takes MAP('name' := 'value') or ARRAY[STRUCT(key := 'name', value := "
+                       "'value')], with STRING or BYTES");
+}
+
+static bool add_plain_row(struct insert *in, const struct sql_value *values, struct sql_error *e)
+{
+    struct sql_record record = {.partition = -1, .timestamp = -1};
+    struct bytes object = {.heap = in->run->session->heap};
+    struct json j = {.out = &object};
+    bool ok = true, has_value = false;
+
+    json_open(&j, NULL, '{');
+    for (int i = 0; ok && i < in->fields.n; i++) {
+        const char *name = in->fields.v[i].name;
+
+        if (strcasecmp(name, "ROWKEY") == 0)
+            ok = take_bytes(name, &values[i], &record.key, e);
+        else if (strcasecmp(name, "ROWVAL") == 0)
+            ok = has_value = take_bytes(name, &values[i], &record.value, e);
+        else if (strcasecmp(name, "ROWTIME") == 0)
+            ok = take_timestamp(&values[i], &record.timestamp, e);
+        else if (strcasecmp(name, "ROWPARTITION") == 0)
+            ok = take_partition(in, &values[i], &record.partition, e);
+        else if (strcasecmp(name, "ROWHEADERS") == 0)
+            ok = take_headers(in->run->arena, &values[i], &record, e);
+        else
+            sql_value_print_json(&j, name, &values[i], in->fields.v[i].type);
+    }
+    json_close(&j, '}');
+    if (ok && has_value == (object.len > strlen("{}")))
+        ok = sql_fail(
+            e,
+            "name either ROWVAL, which is the whole value and NULL for a tombstone, or fields of the value");
+    if (!has_value)
+        record.value = bytes_slice(&object);
+    ok = ok && add_record(in, record, e);
+    bytes_drop(&object);
+    return ok;
+}
+
+static bool add_field(struct insert *in, const char *name, const struct sql_type *type, struct sql_error *e)
+{
+    for (int i = 0; i < in->fields.n; i++)
+        if (strcasecmp(in->fields.v[i].name, name) == 0)
+            return sql_fail(e, "the column %s is named twice", name);
+    *vector_add(in->run->arena, &in->fields) = (struct sql_field){.name = name, .type = type};
+    return in->fields.n <= COLUMNS_MAX || sql_fail(e, "an INSERT may have at most %d columns", COLUMNS_MAX);
+}
+
+static bool encode_plain(struct insert *in)
+{
+    struct sql_run *r = in->run;
+    const struct sql_statement *s = r->statement;
+    bool ok =
+        s->names.n > 0 ||
+        sql_fail_at_name(r, "name the columns, as in INSERT INTO topic (ROWKEY, ROWVAL) VALUES ('a', 'b')");
+
+    for (int i = 0; ok && i < s->names.n; i++)
+        ok = add_field(in, s->names.v[i].written ? s->names.v[i].written : s->names.v[i].text, NULL, r->e);
+    for (int i = 0; ok && i < s->rows.n; i++) {
+        struct sql_value *values = arena_alloc(&in->context.scratch, s->names.n * sizeof(*values));
+
+        ok = check_count(r, &s->rows.v[i], s->names.n);
+        for (int k = 0; ok && k < s->names.n; k++) {
+            in->fields.v[k].type = NULL;
+            ok = evaluate(in, s->rows.v[i].v[k], &in->fields.v[k].type, &values[k]);
+        }
+        ok = ok && add_plain_row(in, values, r->e);
+    }
+    return ok;
+}
+
+static void on_begin(struct sql_output *o, const struct sql_result *result)
+{
+    struct insert *in = container_of(o, struct insert, output);
+
+    for (int i = 0; i < result->n_columns && !in->has_failed; i++)
+        in->has_failed = !add_field(in, result->columns[i].name, result->columns[i].type, &in->failure);
+}
+
+static void on_row(struct sql_output *o, const struct sql_row *row)
+{
+    struct insert *in = container_of(o, struct insert, output);
+
+    in->has_failed = in->has_failed || !add_plain_row(in, row->values, &in->failure);
+}
+
+static void on_end(struct sql_output *o)
+{
+}
+
+static void on_progress(struct sql_output *o, const struct sql_progress *progress)
+{
+    struct sql_output *user = container_of(o, struct insert, output)->run->output;
+
+    user->progress(user, progress);
+}
+
+static void on_notice(struct sql_output *o, const char *text)
+{
+    sql_notice(container_of(o, struct insert, output)->run, "%s", text);
+}
+
+static bool encode_selected(struct insert *in)
+{
+    struct sql_run *r = in->run;
+    struct sql_once once = sql_once_of(r);
+
+    if (r->statement->query->emit || r->statement->properties.n > 0)
+        return sql_fail_at_name(
+            r,
+            "an INSERT into an undeclared topic runs once; to keep writing, declare it with CREATE STREAM");
+    in->output = (struct sql_output){
+        .begin = on_begin, .row = on_row, .end = on_end, .progress = on_progress, .notice = on_notice};
+    once.output = &in->output;
+
+    const bool ok = sql_once_run(&once, r->statement->query, r->e);
+
+    if (in->has_failed)
+        *r->e = in->failure;
+    return ok && !in->has_failed;
+}
+
+/* ---- the statements ---- */
+
+/* target NULL: the statement names an undeclared topic. */
+static bool insert(struct sql_run *r, const struct sql_source *target)
+{
+    struct insert in = {.run = r, .topic = target ? target->topic : sql_find_topic(r, r->statement->name)};
+
+    if (!in.topic ||
+        !(target ? sql_check_insertable(r, target) : sql_check_right(r, SQL_RIGHT_WRITE, in.topic)) ||
+        !sql_cluster_count_partitions(r->cluster, in.topic, &in.partitions, r->e))
+        return false;
+    if (in.partitions == 0)
+        return sql_fail_at_name(r, "the topic %s no longer exists", in.topic);
+    sql_open_context(r, &in.context);
+
+    const bool ok = target                ? encode_declared(&in, *target)
+                    : r->statement->query ? encode_selected(&in)
+                                          : encode_plain(&in);
+
+    sql_context_drop(&in.context);
+    return ok && write_records(&in);
+}
+
+bool sql_run_insert_values(struct sql_run *r)
+{
+    struct sql_stored_source target;
+
+    if (r->statement->names_topic)
+        return insert(r, NULL);
+    return sql_find_declared(r, r->statement->name.text, &target) && insert(r, target.source);
+}
+
+bool sql_copy_to_topic(struct sql_run *r)
+{
+    return insert(r, NULL);
+}

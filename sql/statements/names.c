@@ -1,0 +1,244 @@
+/* Finds the stream, table or topic that a name means. No message names a topic that the caller may not describe. */
+#include "base/containers/list.h"
+#include "base/text/text.h"
+#include "sql/running/processing_log.h"
+#include "sql/statements/session.h"
+#include "sql/syntax/parse.h"
+
+enum { SOURCES_MAX = 100 }; /* each may cost a sample */
+
+/* ---- topics ---- */
+
+bool sql_list_topics(struct sql_run *r)
+{
+    struct sql_topics all = {0};
+    bool is_visible;
+
+    if (r->topics.n == 0 && !sql_cluster_list_topics(r->cluster, r->arena, &all, r->e))
+        return false;
+    for (int i = 0; i < all.n; i++) {
+        if (!sql_ask_right(r, SQL_RIGHT_DESCRIBE, all.v[i].name, &is_visible))
+            return false;
+        if (is_visible)
+            *vector_add(r->arena, &r->topics) = all.v[i];
+    }
+    return true;
+}
+
+bool sql_describe_topic(struct sql_run *r, const char *name, struct sql_topic *out)
+{
+    *out = (struct sql_topic){.name = name};
+    if (!sql_check_right(r, SQL_RIGHT_DESCRIBE, name) || !sql_list_topics(r))
+        return false;
+    for (int i = 0; i < r->topics.n; i++)
+        if (strcmp(r->topics.v[i].name, name) == 0)
+            *out = r->topics.v[i];
+    return true;
+}
+
+static const char *as_written(struct sql_name name)
+{
+    return name.written ? name.written : name.text;
+}
+
+static void fail_unknown(struct sql_run *r, struct sql_name name)
+{
+    const struct sql_catalog_image *image = sql_catalog_image(r->session->catalog);
+    VECTOR(const char *) topics = {0}, sources = {0};
+
+    for (int i = 0; i < r->topics.n; i++)
+        *vector_add(r->arena, &topics) = r->topics.v[i].name;
+    for (int i = 0; i < image->sources.n; i++)
+        if (strcmp(image->sources.v[i].source->name, name.text) != 0 &&
+            sql_check_right(r, SQL_RIGHT_DESCRIBE, image->sources.v[i].source->topic))
+            *vector_add(r->arena, &sources) = image->sources.v[i].source->name;
+
+    const char *source = closest_spelling(name.text, sources.v, sources.n);
+    const char *similar =
+        source ? sql_quote_name(r->arena, source) : closest_spelling(as_written(name), topics.v, topics.n);
+
+    if (similar)
+        sql_fail_at(r->e, name.place, "there is no topic %.250s; did you mean %s?", as_written(name),
+                    similar);
+    else
+        sql_fail_at(r->e, name.place,
+                    "there is no topic %.250s; SHOW TOPICS, SHOW STREAMS and SHOW TABLES list what there is",
+                    as_written(name));
+}
+
+const char *sql_find_topic(struct sql_run *r, struct sql_name name)
+{
+    const char *written = as_written(name), *found = NULL;
+    struct sql_error refusal = {0};
+    int32_t partitions = 0;
+    int matches = 0;
+
+    if (!sql_check_right(r, SQL_RIGHT_DESCRIBE, written) ||
+        !sql_cluster_count_partitions(r->cluster, written, &partitions, r->e)) {
+        if (!r->e->is_denied)
+            return NULL;
+        refusal = *r->e;
+    } else if (partitions > 0) {
+        return written;
+    }
+    if (!sql_list_topics(r))
+        return NULL;
+    for (int i = 0; name.written && i < r->topics.n; i++)
+        if (strcasecmp(r->topics.v[i].name, written) == 0 && matches++ == 0)
+            found = r->topics.v[i].name;
+    if (matches > 1)
+        sql_fail_at(r->e, name.place,
+                    "several topics differ from %s only in case; spell one exactly, such as %s", written,
+                    found);
+    else if (!found && refusal.is_denied)
+        *r->e = refusal;
+    else if (!found)
+        fail_unknown(r, name);
+    return matches == 1 ? found : NULL;
+}
+
+/* ---- sources ---- */
+
+static bool may_be_stale(const struct sql_run *r)
+{
+    return r->session->options.is_server && r->statement->kind == SQL_STATEMENT_QUERY &&
+           r->statement->query->emit == SQL_EMIT_NONE &&
+           sql_cluster_monotonic_ms(r->cluster) < r->session->fresh_until_ms;
+}
+
+static bool declare_processing_log(struct sql_run *r, struct sql_stored_source *out)
+{
+    out->text = arena_printf(r->arena,
+                             "CREATE SOURCE STREAM " SQL_PROCESSING_LOG_STREAM
+                             " (%s) WITH (KAFKA_TOPIC='%s', VALUE_FORMAT='JSON')",
+                             SQL_PROCESSING_LOG_COLUMNS,
+                             sql_processing_log_topic(r->arena, r->session->options.service_id));
+
+    const struct sql_statement *s = sql_parse(r->arena, SLICE(out->text), NULL, r->e);
+
+    return s && (out->source = sql_source_declare(r->cluster, r->arena, s, &(struct properties){0}, r->e));
+}
+
+bool sql_find_declared(struct sql_run *r, const char *name, struct sql_stored_source *out)
+{
+    if (!(may_be_stale(r) && sql_catalog_find_source(r->session->catalog, name)) && !sql_refresh(r))
+        return false;
+
+    const struct sql_stored_source *stored = sql_catalog_find_source(r->session->catalog, name);
+
+    *out = stored ? *stored : (struct sql_stored_source){.text = ""};
+    if (stored)
+        out->source = sql_source_copy(r->arena, stored->source);
+    else if (strcmp(name, SQL_PROCESSING_LOG_STREAM) == 0)
+        return declare_processing_log(r, out);
+    return true;
+}
+
+static bool choose_kind(struct sql_run *r, const struct sql_from *from, struct sql_source *source)
+{
+    struct properties settings = {0};
+
+    source->is_table = from->kind == SQL_FROM_LATEST;
+    source->shows_tombstones = from->kind == SQL_FROM_RECORDS;
+    if (from->kind != SQL_FROM_NAME)
+        return true;
+    if (!sql_cluster_topic_settings(r->cluster, source->topic, r->arena, &settings, r->e)) {
+        if (r->e->is_denied)
+            sql_notice(r,
+                       "%s is read as a stream, since this user may not see whether it is compacted; "
+                       "LATEST('%s') and RECORDS('%s') choose",
+                       source->topic, source->topic, source->topic);
+        return r->e->is_denied;
+    }
+
+    const char *policy = properties_get(&settings, "cleanup.policy");
+
+    if ((source->is_table = policy && strstr(policy, "compact")))
+        sql_notice(r, "%s is compacted, so it is read as a table; RECORDS('%s') has all its records",
+                   source->topic, source->topic);
+    return true;
+}
+
+static struct sql_source *source_without_columns(struct arena *a, const char *topic)
+{
+    const struct sql_serde unknown = {SQL_SERDE_JSON, .is_sampled = true};
+    struct sql_source *source = arena_alloc(a, sizeof(*source));
+
+    *source = (struct sql_source){
+        .name = topic, .topic = topic, .is_undeclared = true, .key = unknown, .value = unknown};
+    return source;
+}
+
+static const struct sql_source *resolve_topic(struct sql_run *r, const struct sql_from *from)
+{
+    const char *topic = sql_find_topic(r, from->name);
+
+    if (!topic || !sql_check_right(r, SQL_RIGHT_READ, topic))
+        return NULL;
+    for (int i = 0; r->first_run && i < r->first_run->inputs.n; i++) {
+        const struct sql_source *old = r->first_run->inputs.v[i];
+
+        if (old->is_undeclared && strcmp(old->topic, topic) == 0 &&
+            old->shows_tombstones == (from->kind == SQL_FROM_RECORDS) &&
+            (old->is_table || from->kind != SQL_FROM_LATEST) && i >= r->resolved.n)
+            return old;
+    }
+
+    struct sql_source *source = r->resolver.needs_no_sample
+                                    ? source_without_columns(r->arena, topic)
+                                    : sql_source_infer(r->cluster, r->arena, topic, r->e);
+
+    return source && choose_kind(r, from, source) ? source : NULL;
+}
+
+static bool has_inferred_columns(struct sql_run *r, const struct sql_stored_source *stored)
+{
+    const struct sql_statement *s = sql_parse(r->arena, SLICE(stored->text), NULL, r->e);
+
+    return s && s->kind == SQL_STATEMENT_CREATE && s->columns.n < stored->source->columns.n;
+}
+
+static const struct sql_source *resolve(struct sql_run *r, const struct sql_from *from)
+{
+    struct sql_stored_source stored = {0};
+
+    if (from->kind == SQL_FROM_NAME && !sql_find_declared(r, from->name.text, &stored))
+        return NULL;
+    if (!stored.source)
+        return resolve_topic(r, from);
+    if (!sql_check_right(r, SQL_RIGHT_READ, stored.source->topic))
+        return NULL;
+    for (int i = 0; r->first_run && i < r->first_run->inputs.n; i++) {
+        const struct sql_source *old = r->first_run->inputs.v[i];
+
+        if (strcmp(old->name, stored.source->name) == 0 && strcmp(old->topic, stored.source->topic) == 0 &&
+            has_inferred_columns(r, &stored))
+            return old;
+    }
+    return stored.source;
+}
+
+/* A name that comes twice means the same both times. */
+const struct sql_source *sql_resolve(struct sql_resolver *resolver, const struct sql_from *from,
+                                     struct sql_error *e)
+{
+    struct sql_run *r = container_of(resolver, struct sql_run, resolver);
+    const struct sql_source *source = NULL;
+
+    for (int i = 0; i < r->resolved.n; i++) {
+        const struct sql_from *seen = &r->resolved.v[i].from;
+
+        if (seen->kind == from->kind && strcmp(seen->name.text, from->name.text) == 0 &&
+            strcmp(as_written(seen->name), as_written(from->name)) == 0 &&
+            (resolver->needs_no_sample || r->resolved.v[i].source->columns.n > 0))
+            return r->resolved.v[i].source;
+    }
+    if (r->resolved.n == SOURCES_MAX)
+        sql_fail_at(e, from->name.place, "a statement may read at most %d streams, tables and topics",
+                    SOURCES_MAX);
+    else if ((source = resolve(r, from)))
+        *vector_add(r->arena, &r->resolved) = (struct sql_resolved){*from, source};
+    else
+        *e = *r->e;
+    return source;
+}

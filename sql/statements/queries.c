@@ -1,0 +1,439 @@
+/* Creates, replaces, pauses and ends persistent queries. They only enter the catalog here; service/ and running/ run them. */
+#include "base/containers/map.h"
+#include "base/text/text.h"
+#include "metadata/topic_name.h"
+#include "sql/running/run.h"
+#include "sql/service/service.h"
+#include "sql/statements/statements.h"
+#include "sql/syntax/parse.h"
+#include <ctype.h>
+
+enum { ID_LENGTH_MAX = 100 };
+
+static const struct sql_stored_queries *all_queries(const struct sql_run *r)
+{
+    return &sql_catalog_image(r->session->catalog)->queries;
+}
+
+/* ---- ids and the names of state ---- */
+
+static bool is_id_of_create(const char *id)
+{
+    return slice_starts_with(SLICE(id), "CSAS_") || slice_starts_with(SLICE(id), "CTAS_");
+}
+
+/* An id needs no quotes, and can be part of a topic's name. */
+static const char *make_id(struct arena *a, const char *text)
+{
+    char *id = arena_str(a, slice_head(SLICE(text), ID_LENGTH_MAX));
+
+    for (char *c = id; *c; c++)
+        *c = isascii(*c) && isalnum(*c) ? (char)toupper(*c) : '_';
+    return id;
+}
+
+static long long next_number(const struct sql_run *r)
+{
+    return r->session->is_private ? r->session->private_changes
+                                  : sql_catalog_image(r->session->catalog)->version;
+}
+
+static bool name_insert(struct sql_run *r, struct sql_definition *d)
+{
+    const struct sql_property *given = sql_find_property(r->statement, "QUERY_ID");
+
+    if (r->statement->properties.n > (given != NULL))
+        return sql_fail_at_name(r, "the only property of INSERT INTO is QUERY_ID");
+    d->id =
+        given ? make_id(r->arena, given->value) : arena_printf(r->arena, "INSERTQUERY_%lld", next_number(r));
+    if (given && (!d->id[0] || strcasecmp(d->id, given->value) != 0 || is_id_of_create(d->id) ||
+                  slice_starts_with(SLICE(d->id), "INSERTQUERY_") || slice_starts_with(SLICE(d->id), "CST_")))
+        return sql_fail_at(r->e, given->value_place,
+                           "a QUERY_ID has up to %d letters, digits and '_', and doesn't begin with CSAS_, "
+                           "CTAS_, CST_ or INSERTQUERY_",
+                           ID_LENGTH_MAX);
+
+    const struct sql_stored_query *other = sql_catalog_find_query(r->session->catalog, d->id);
+
+    return !other || other->is_private != r->session->is_private ||
+           sql_fail_at_name(r, "the query %s already exists", d->id);
+}
+
+/* The name must stay the same when other statements of the file change. So it has the sink's topic, and for an INSERT its id or source. */
+static const char *name_headless_state(struct sql_run *r, const struct sql_definition *d,
+                                       const char *sink_topic)
+{
+    const struct sql_froms *from = &r->statement->query->from;
+
+    if (!sql_is_insert_query(d))
+        return arena_printf(r->arena, SQL_INTERNAL_PREFIX "%s", sink_topic);
+    if (r->statement->properties.n > 0 || from->n == 0 || !from->v[0].name.text)
+        return arena_printf(r->arena, SQL_INTERNAL_PREFIX "%s-%s", sink_topic, d->id);
+    return arena_printf(r->arena, SQL_INTERNAL_PREFIX "%s-from-%s", sink_topic,
+                        make_id(r->arena, from->v[0].name.text));
+}
+
+static bool recall_first_run(struct sql_run *r, struct sql_definition *d, const char *sink_topic)
+{
+    const struct sql_stored_queries *queries = all_queries(r);
+
+    d->state_topic = name_headless_state(r, d, sink_topic);
+    if (!topic_name_ok(SLICE(d->state_topic)) ||
+        strcmp(d->state_topic, sql_catalog_topic(r->session->catalog)) == 0 ||
+        strcmp(d->state_topic, sql_report_topic(r->arena, r->session->options.service_id)) == 0)
+        return sql_fail_at_name(
+            r, "the query can't keep its state in a topic named %.300s; choose another KAFKA_TOPIC",
+            d->state_topic);
+    for (int i = 0; i < queries->n; i++) {
+        const struct sql_definition *other = queries->v[i].definition;
+
+        if (strcmp(other->state_topic, d->state_topic) == 0 && strcmp(other->id, d->id) != 0)
+            return sql_fail_at_name(r,
+                                    "%s writes to %s too; in a file, the second such query must be an INSERT "
+                                    "INTO … WITH (QUERY_ID='…')",
+                                    other->id, sink_topic);
+    }
+    return sql_task_recall(r->cluster, r->arena, d->state_topic, sink_topic, &r->first_run, r->e);
+}
+
+static bool recall_create(struct sql_run *r, struct sql_definition *d)
+{
+    const struct sql_property *topic = sql_find_property(r->statement, "KAFKA_TOPIC");
+    const char *prefix = properties_get(&r->settings, "ksql.output.topic.name.prefix");
+    const struct sql_name name = r->statement->name;
+    const struct sql_definition *unused;
+
+    if (topic)
+        return recall_first_run(r, d, topic->value);
+    if (!recall_first_run(r, d, arena_printf(r->arena, "%s%s", prefix ? prefix : "", name.text)))
+        return false;
+    /* weir 0.2.0 named the topic as it is written. Its query must not silently go on in another one. */
+    return r->first_run || !name.written ||
+           sql_task_recall(r->cluster, r->arena, name_headless_state(r, d, name.written), name.written,
+                           &unused, r->e) ||
+           r->e->is_denied;
+}
+
+/* ---- planning ---- */
+
+static const struct sql_source *derive_sink(struct sql_run *r, const struct sql_source *result)
+{
+    if (result->is_table == r->statement->is_table)
+        return sql_source_derive(r->cluster, r->arena, r->statement, result, &r->settings, r->e);
+    sql_fail_at_name(r, "the result of this query is a %s",
+                     result->is_table ? "table; use CREATE TABLE" : "stream; use CREATE STREAM");
+    return NULL;
+}
+
+static const char *list_columns(struct arena *a, const struct sql_columns *columns)
+{
+    const char *list = "";
+
+    for (int i = 0; i < columns->n && strlen(list) < 400; i++)
+        list = arena_printf(a, "%s%s%s %s%s", list, i > 0 ? ", " : "", columns->v[i].field.name,
+                            sql_type_text(a, columns->v[i].field.type),
+                            columns->v[i].part == SQL_IN_KEY ? " KEY" : "");
+    return list;
+}
+
+/* As in ksqlDB, any DECIMAL takes an integer. One that is too large goes to the processing log. */
+static bool type_fits(struct arena *a, const struct sql_type *given, const struct sql_type *wanted)
+{
+    const struct sql_type *common = sql_type_common(a, given, wanted);
+
+    return (common && sql_type_equal(common, wanted)) ||
+           (wanted->kind == SQL_DECIMAL && (given->kind == SQL_INTEGER || given->kind == SQL_BIGINT));
+}
+
+static bool column_fits(struct arena *a, const struct sql_column *given, const struct sql_column *wanted)
+{
+    const bool ignores_case = given->field.keeps_case || wanted->field.keeps_case;
+
+    return given->part == wanted->part &&
+           (ignores_case ? strcasecmp : strcmp)(given->field.name, wanted->field.name) == 0 &&
+           type_fits(a, given->field.type, wanted->field.type);
+}
+
+/* Gives the target of an INSERT the order of the result, which has the key first. */
+static bool fit_sink(struct sql_run *r, const struct sql_source *result, struct sql_source *sink)
+{
+    const struct sql_columns values = sql_columns_in(r->arena, sink, SQL_IN_VALUE);
+
+    if (sink->is_table || result->is_table)
+        return sql_fail_at_name(r, "INSERT INTO … SELECT writes a stream into a stream, but %s is a table",
+                                sink->is_table ? sink->name : "its result");
+    if (sql_columns_in(r->arena, sink, SQL_IN_HEADERS).n > 0)
+        return sql_fail_at_name(r, "%s has columns of headers, which INSERT can't write", sink->name);
+    if (sink->window.kind != result->window.kind ||
+        (sink->window.kind != SQL_WINDOW_SESSION && sink->window.size_ms != result->window.size_ms))
+        return sql_fail_at_name(r, "the keys of %s have other windows than those of the result", sink->name);
+    sink->columns = sql_columns_in(r->arena, sink, SQL_IN_KEY);
+    for (int i = 0; i < values.n; i++)
+        *vector_add(r->arena, &sink->columns) = values.v[i];
+
+    bool fits = sink->columns.n == result->columns.n;
+
+    for (int i = 0; fits && i < sink->columns.n; i++)
+        fits = column_fits(r->arena, &result->columns.v[i], &sink->columns.v[i]);
+    return fits || sql_fail_at_name(r, "the result has the columns (%.400s), but %s has (%.400s)",
+                                    list_columns(r->arena, &result->columns), sink->name,
+                                    list_columns(r->arena, &sink->columns));
+}
+
+/* Sets the inputs and the sink. target NULL: the statement creates its sink. */
+static bool plan_definition(struct sql_run *r, const struct sql_source *target, struct sql_definition *d)
+{
+    struct sql_source *sink = target ? sql_source_copy(r->arena, target) : NULL;
+    struct sql_context context;
+
+    r->resolved.n = 0;
+    sql_open_context(r, &context);
+
+    const struct sql_plan *plan =
+        sql_plan_query(&context, r->statement->query, &r->resolver, SQL_FOR_TOPIC, r->e);
+    const bool ok = plan && (d->sink = sink ? sink : derive_sink(r, &plan->result)) &&
+                    (!sink || fit_sink(r, &plan->result, sink)) && sql_explain_plan(r, plan, d->sink);
+
+    for (int i = 0; ok && i < plan->inputs.n; i++)
+        *vector_add(r->arena, &d->inputs) = plan->inputs.v[i].source;
+    sql_context_drop(&context);
+    if (ok || !r->first_run || r->e->retriable || r->e->interrupted)
+        return ok;
+    r->first_run = NULL; /* an edited file may use a field that the first sample lacked */
+    return plan_definition(r, target, d);
+}
+
+bool sql_explain_persistent(struct sql_run *r)
+{
+    struct sql_stored_source target = {0};
+
+    if (r->statement->kind == SQL_STATEMENT_INSERT_QUERY) {
+        if (!sql_find_declared(r, r->statement->name.text, &target))
+            return false;
+        if (!target.source)
+            return sql_fail_at_name(r, "the stream %s does not exist", r->statement->name.text);
+        if (!sql_check_right(r, SQL_RIGHT_DESCRIBE, target.source->topic))
+            return false;
+    }
+    return plan_definition(r, target.source, &(struct sql_definition){0});
+}
+
+static const char *find_input_among(const struct sql_definition *d, const struct map *topics)
+{
+    for (int i = 0; i < d->inputs.n; i++)
+        if (map_get(topics, SLICE(d->inputs.v[i]->topic)))
+            return d->inputs.v[i]->topic;
+    return NULL;
+}
+
+/* Collects all topics that its results reach. It must read none of them. */
+static bool check_no_cycle(struct sql_run *r, const struct sql_definition *d)
+{
+    const struct sql_stored_queries *queries = all_queries(r);
+    struct map reached;
+
+    map_init(&reached, r->session->heap, sql_cluster_random(r->cluster));
+    map_put(&reached, SLICE(d->sink->topic), r);
+    map_put(&reached, SLICE(d->state_topic), r);
+    for (uint32_t count = 0; count < reached.count;) {
+        count = reached.count;
+        for (int i = 0; i < queries->n; i++) {
+            const struct sql_definition *other = queries->v[i].definition;
+
+            if (find_input_among(other, &reached)) {
+                map_put(&reached, SLICE(other->sink->topic), r);
+                map_put(&reached, SLICE(other->state_topic), r);
+            }
+        }
+    }
+
+    const char *topic = find_input_among(d, &reached);
+
+    map_drop(&reached);
+    return !topic ||
+           sql_fail_at_name(
+               r, "this query would make a cycle: its results reach the topic %s, which it reads", topic);
+}
+
+/* ---- creating ---- */
+
+static bool begin_definition(struct sql_run *r, struct sql_definition *d)
+{
+    const struct sql_session *session = r->session;
+
+    d->text = arena_str(r->arena, r->statement->text);
+    d->creator = sql_principal(r);
+    d->creator_host = session->caller ? session->caller->host : NULL;
+    if (!sql_parse(r->arena, r->statement->text, NULL, r->e)) /* it needs them */
+        d->types = sql_types_in(session, r->arena, r->statement->text);
+    d->settings = r->settings;
+    d->state_topic = arena_printf(r->arena, SQL_INTERNAL_PREFIX "%s-%s-%08x", session->options.service_id,
+                                  d->id, (unsigned)sql_cluster_random(r->cluster));
+    r->outcome->query_id = d->id;
+    if (session->options.read_only)
+        return sql_check_right(r, SQL_RIGHT_CREATE, d->state_topic);
+    return !session->is_private || session->options.is_headless ||
+           sql_fail_at_name(r, "this user may not write the catalog; create the query with `weir sql "
+                               "--server URL`, or run it with `weir sql --file`");
+}
+
+static bool commit_query(struct sql_run *r, struct sql_definition *d, bool is_new)
+{
+    struct sql_session *session = r->session;
+    const bool needs_state = is_new && !session->is_private;
+    struct sql_error ignored;
+
+    if ((is_new && !sql_definition_find_starts(r->cluster, r->arena, d, r->e)) ||
+        (needs_state &&
+         !sql_service_prepare_query(session->heap, r->cluster, session->options.service_id, d, r->e)))
+        return false;
+    sql_add_edit(r, (struct sql_edit){SQL_EDIT_QUERY, d->id, .definition = d});
+    if (sql_commit(r, arena_printf(r->arena, "Created query with ID %s", d->id)))
+        return true;
+    if (needs_state &&
+        (r->must_retry || !(r->e->retriable || r->e->interrupted))) /* or else it may be in the catalog */
+        sql_service_remove_query(session->heap, r->cluster, session->options.service_id, d, &ignored);
+    return false;
+}
+
+/* *out NULL: no query writes to the source. */
+static bool find_replaced_query(struct sql_run *r, const char *name, const struct sql_definition **out)
+{
+    const struct sql_stored_queries *queries = all_queries(r);
+
+    for (int i = 0; i < queries->n; i++) {
+        const struct sql_definition *d = queries->v[i].definition;
+
+        if (queries->v[i].is_private != r->session->is_private || !sql_query_writes(d, name))
+            continue;
+        if (sql_is_insert_query(d))
+            return sql_fail_at_name(r, "%s can't be replaced while the query %s inserts into it", name,
+                                    d->id);
+        *out = sql_definition_copy(r->arena, d);
+    }
+    return true;
+}
+
+static bool warn_of_old_records(struct sql_run *r, const char *topic)
+{
+    struct sql_offsets ends = {0};
+    struct sql_topic found;
+
+    if (!sql_describe_topic(r, topic, &found) ||
+        (found.partitions > 0 &&
+         !sql_cluster_list_offsets(r->cluster, r->arena, topic, SQL_LAST_STABLE, &ends, r->e)))
+        return false;
+    if (ends.sum > 0)
+        sql_notice(r, "the topic %s isn't new; its old records stay among the results", topic);
+    return true;
+}
+
+bool sql_run_create_as(struct sql_run *r)
+{
+    const struct sql_statement *s = r->statement;
+    const struct sql_definition *replaced = NULL;
+    const struct sql_source *old;
+    struct sql_definition d = {0};
+
+    if (!sql_begin_create(r, &old))
+        return false;
+    if (r->outcome->is_warning)
+        return true;
+    if (old && !find_replaced_query(r, old->name, &replaced))
+        return false;
+    d.id = replaced ? replaced->id
+                    : arena_printf(r->arena, "%s_%s_%lld", s->is_table ? "CTAS" : "CSAS",
+                                   make_id(r->arena, s->name.text), next_number(r));
+    if (!begin_definition(r, &d) || (r->session->is_private && !recall_create(r, &d)))
+        return false;
+    if (replaced) {
+        d.state_topic = replaced->state_topic;
+        d.starts = replaced->starts;
+        r->first_run = replaced;
+    }
+
+    const bool has_run = r->first_run;
+
+    return plan_definition(r, NULL, &d) && sql_check_right(r, SQL_RIGHT_WRITE, d.sink->topic) &&
+           sql_check_share(r, replaced ? 0 : d.inputs.n) && check_no_cycle(r, &d) &&
+           (!old || sql_check_upgrade(r, old, d.sink)) &&
+           (!replaced || sql_definition_may_replace(r->session->heap, replaced, &d, r->e)) &&
+           (has_run || warn_of_old_records(r, d.sink->topic)) && sql_add_source(r, d.sink, d.inputs.v[0]) &&
+           commit_query(r, &d, !replaced);
+}
+
+bool sql_run_insert_query(struct sql_run *r)
+{
+    struct sql_stored_source target;
+    struct sql_definition d = {0};
+
+    if (!sql_find_declared(r, r->statement->name.text, &target))
+        return false;
+    if (!target.source)
+        return sql_copy_to_topic(r);
+    return sql_check_insertable(r, target.source) && name_insert(r, &d) && begin_definition(r, &d) &&
+           (!r->session->is_private || recall_first_run(r, &d, target.source->topic)) &&
+           plan_definition(r, target.source, &d) && check_no_cycle(r, &d) && sql_check_share(r, d.inputs.n) &&
+           commit_query(r, &d, true);
+}
+
+/* ---- PAUSE, RESUME and TERMINATE ---- */
+
+const struct sql_stored_query *sql_find_query(struct sql_run *r)
+{
+    const char *id = r->statement->name.text;
+    const struct sql_stored_query *query = NULL;
+
+    if (sql_refresh(r) && !(query = sql_catalog_find_query(r->session->catalog, id)))
+        sql_fail_at_name(r, "there is no query %s; SHOW QUERIES lists them", id);
+    return query;
+}
+
+bool sql_commit_removals(struct sql_run *r, const char *message)
+{
+    struct sql_session *session = r->session;
+    VECTOR(const struct sql_definition *) removed = {0};
+
+    for (int i = 0; i < r->edits.n && !session->is_private; i++)
+        if (r->edits.v[i].kind == SQL_EDIT_QUERY)
+            *vector_add(r->arena, &removed) = sql_definition_copy(
+                r->arena, sql_catalog_find_query(session->catalog, r->edits.v[i].name)->definition);
+    if (!sql_commit(r, message))
+        return false;
+    for (int i = 0; i < removed.n; i++)
+        if (!sql_service_remove_query(session->heap, r->cluster, session->options.service_id, removed.v[i],
+                                      r->e))
+            sql_notice(r, "%s has ended, but its state may be left in the topic %s: %s", removed.v[i]->id,
+                       removed.v[i]->state_topic, r->e->message);
+    return true;
+}
+
+bool sql_run_control(struct sql_run *r)
+{
+    const struct sql_statement *s = r->statement;
+    const enum sql_edit_kind kind = s->kind == SQL_STATEMENT_PAUSE    ? SQL_EDIT_PAUSE
+                                    : s->kind == SQL_STATEMENT_RESUME ? SQL_EDIT_RESUME
+                                                                      : SQL_EDIT_QUERY;
+    const char *verb = kind == SQL_EDIT_PAUSE ? "paused" : kind == SQL_EDIT_RESUME ? "resumed" : "terminated";
+    const struct sql_stored_queries *queries = all_queries(r);
+    const struct sql_stored_query *named = NULL;
+
+    if (r->session->options.is_headless)
+        return sql_fail_at(
+            r->e, s->text,
+            "the queries of --file run as long as its process; this statement is for those of the catalog");
+    if (!sql_refresh(r) || (s->name.text && !(named = sql_find_query(r))))
+        return false;
+    for (int i = 0; i < queries->n; i++) {
+        const struct sql_definition *d = queries->v[i].definition;
+
+        if (named && named != &queries->v[i])
+            continue;
+        if (!sql_check_owner(r, named ? d->id : "each query", d->creator, false))
+            return false;
+        sql_add_edit(r, (struct sql_edit){.kind = kind, .name = d->id});
+    }
+    return sql_commit_removals(r, r->edits.n == 1
+                                      ? arena_printf(r->arena, "Query %s.", verb)
+                                      : arena_printf(r->arena, "%d queries %s.", r->edits.n, verb));
+}

@@ -1,0 +1,791 @@
+/* The queries of a file, through faults and restarts. */
+#include "sql/service/status.h"
+#include "tests/unit/sql/sql_world.h"
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#define TOTALS                                                                                               \
+    "CREATE TABLE `totals` AS SELECT shop, count(*) AS n, sum(total) AS sum FROM orders GROUP BY shop;"
+#define BIG         "CREATE STREAM `big` AS SELECT id, shop FROM orders WHERE total >= 5;"
+#define STATE_TOPIC "_weir-sql-totals"
+
+struct world {
+    struct sql_world *sql;
+    struct heap *heap;
+    struct arena arena;
+    struct sql_cluster *cluster;
+    struct sql_options options;
+    int n_orders;
+    int64_t stop_ms; /* a query that is idle then is interrupted */
+    void (*event)(
+        struct world *w); /* happens once: at the call `event_call`, or else instead of the first stop */
+    int64_t event_call;
+};
+
+static void raise_event(struct world *w)
+{
+    void (*event)(struct world *) = w->event;
+
+    w->event = NULL;
+    event(w);
+    w->stop_ms = w->cluster->now_ms + 4000;
+}
+
+static void on_idle(struct sql_cluster *c)
+{
+    struct world *w = c->user;
+
+    c->now_ms += 400; /* fewer idle steps */
+    if (c->now_ms >= w->stop_ms && w->event && !w->event_call)
+        raise_event(w);
+    c->interrupted |= c->now_ms >= w->stop_ms;
+}
+
+static bool on_call(struct sql_cluster *c, const char *function)
+{
+    struct world *w = c->user;
+
+    if (w->event && c->calls == w->event_call)
+        raise_event(w);
+    return true;
+}
+
+static void add_orders(struct world *w, int n)
+{
+    for (; n > 0; n--, w->n_orders++)
+        memory_append(w->cluster, "orders", w->n_orders % 2, -1, NULL,
+                      arena_printf(&w->arena, "{\"id\":%d,\"shop\":\"s%d\",\"total\":%d}", w->n_orders,
+                                   w->n_orders * w->n_orders % 101, w->n_orders * 7 % 10));
+}
+
+static struct world *world_new(uint64_t seed, int n_orders)
+{
+    struct heap *heap = heap_new(false);
+    struct world *w = heap_alloc(heap, sizeof(*w));
+
+    w->heap = heap;
+    arena_init(&w->arena, heap, SIZE_MAX);
+    w->sql = sql_world_new(heap, seed);
+    w->cluster = w->sql->cluster;
+    w->cluster->user = w;
+    w->cluster->on_idle = on_idle;
+    w->cluster->on_call = on_call;
+    w->options = (struct sql_options){.is_headless = true, .state_dir = test_dir()};
+    memory_create_topic(w->cluster, "orders", 2);
+    add_orders(w, n_orders);
+    return w;
+}
+
+static void world_drop(struct world *w)
+{
+    struct heap *heap = w->heap;
+
+    sql_world_drop(w->sql);
+    arena_drop(&w->arena);
+    heap_free(heap, w);
+    heap_drop(heap);
+}
+
+/* Runs the text in a new engine, as a new process does. Returns its rows, or its error. */
+static const char *run_for(struct world *w, const char *text, int ms)
+{
+    struct sql_engine *other = w->sql->engine;
+
+    w->sql->engine = sql_engine_new(w->heap, w->cluster, &w->options);
+    w->cluster->now_ms += 100;
+    w->stop_ms = w->cluster->now_ms + ms;
+
+    const char *result = sql_world_run(w->sql, text);
+
+    sql_engine_drop(w->sql->engine);
+    w->sql->engine = other;
+    w->cluster->interrupted = false;
+    return arena_str(&w->arena, SLICE(result));
+}
+
+static const char *run(struct world *w, const char *text)
+{
+    return run_for(w, text, 5000);
+}
+
+#define CHECK_FAILS(w, text, part)                                                                           \
+    CHECK_STR(strstr(run(w, text), part) ? part : (w)->sql->error.message, part)
+
+static void check_totals(struct world *w)
+{
+    CHECK_STR(run(w, "SELECT rowkey, n, sum FROM latest('totals') ORDER BY 1"),
+              run(w, "SELECT shop, count(*), sum(total) FROM orders GROUP BY 1 ORDER BY 1"));
+}
+
+static void check_both(struct world *w)
+{
+    check_totals(w);
+    CHECK_STR(run(w, "SELECT id FROM big ORDER BY 1"),
+              run(w, "SELECT id FROM orders WHERE total >= 5 ORDER BY 1"));
+}
+
+static struct memory_topic *topic(struct world *w, const char *name)
+{
+    return memory_find_topic(w->cluster, name);
+}
+
+static const char *state_file(struct world *w)
+{
+    return arena_printf(&w->arena, "%s/" STATE_TOPIC ".db", w->options.state_dir);
+}
+
+/* ---- exactly once ---- */
+
+static void crash(struct world *w)
+{
+    w->cluster->interrupted = true;
+}
+
+static void fail_next_call(struct world *w)
+{
+    w->cluster->failing_call = w->cluster->calls + 1;
+}
+
+static void compact_state(struct world *w)
+{
+    if (topic(w, STATE_TOPIC))
+        memory_compact(w->cluster, STATE_TOPIC, true);
+}
+
+/* It waits for the locked files of the first process, which can't go on meanwhile. */
+static void run_second_process(struct world *w)
+{
+    add_orders(w, 2);
+    CHECK_STR(run_for(w, TOTALS BIG, 26000), "");
+    compact_state(w);
+}
+
+static const struct {
+    void (*event)(struct world *w);
+    bool is_restart;
+} faults[] = {{crash, false}, {crash, true}, {fail_next_call, true}, {run_second_process, true}};
+
+/* Each record counts once, at whichever call the process ends, the cluster fails, or a second process runs. */
+TEST_EACH(sql_persistent, results_are_exact_after_a_fault_at_any_call, faults)
+{
+    bool is_idle = false;
+
+    for (int call = 1; !is_idle; call++) {
+        struct world *w = world_new(row - faults, 3);
+
+        if (row->is_restart)
+            CHECK_STR(run(w, TOTALS BIG), "");
+        add_orders(w, 3);
+        w->event = row->event;
+        w->event_call = w->cluster->calls + call;
+
+        const char *error = run_for(w, TOTALS BIG, 2000);
+
+        if (!w->sql->error.retriable && !(row->event == run_second_process && strstr(error, "fenced")))
+            CHECK_STR(error, "");
+        is_idle = w->event != NULL;
+        w->event = NULL;
+        w->cluster->failing_call = 0;
+        if (call % 3 == 0)
+            compact_state(w);
+        if (call % 5 == 0)
+            remove(state_file(w));
+        if (!is_idle) /* else this checks that the calls have covered all of the work */
+            CHECK_STR(run(w, TOTALS BIG), "");
+        check_both(w);
+        world_drop(w);
+    }
+}
+
+static void let_transaction_time_out(struct world *w)
+{
+    sql_writer_close(sql_writer_open(w->cluster, STATE_TOPIC, &w->sql->error));
+    add_orders(w, 5);
+}
+
+/* A process that is fenced, but not by another process, recovers by itself. */
+TEST(sql_persistent, process_continues_after_the_timeout_of_a_transaction)
+{
+    struct world *w = world_new(1, 5);
+
+    w->event = let_transaction_time_out;
+    CHECK_STR(run(w, TOTALS), "");
+    check_totals(w);
+    world_drop(w);
+}
+
+static void run_idle_second_process(struct world *w)
+{
+    CHECK_STR(run_for(w, TOTALS, 15000), "");
+}
+
+/* A process notices its successor even if it has nothing to write, and its error doesn't invite a restart. */
+TEST(sql_persistent, second_process_fences_an_idle_one)
+{
+    struct world *w = world_new(1, 5);
+
+    w->event = run_idle_second_process;
+    CHECK_FAILS(w, TOTALS, "fenced");
+    CHECK(!w->sql->error.retriable);
+    world_drop(w);
+}
+
+/* A query that is far behind says so. */
+TEST(sql_persistent, lag_is_reported)
+{
+    struct world *w = world_new(1, 11000);
+
+    CHECK_STR(run(w, "CREATE STREAM a AS SELECT id FROM orders WHERE id < 0"), "");
+    CHECK(strstr((const char *)w->sql->notices.p, "records are still to be read"));
+    world_drop(w);
+}
+
+/* ---- the file is a cache ---- */
+
+/* A restart with the file of the last run reads neither the state nor the input again. */
+TEST(sql_persistent, restart_reads_almost_nothing)
+{
+    struct world *w = world_new(1, 300);
+
+    CHECK_STR(run(w, TOTALS), "");
+    CHECK_STR(run(w, TOTALS), "");
+    CHECK(w->cluster->records_read < 10);
+    world_drop(w);
+}
+
+/* Damage to the file changes no result, whether SQLite notices it or not. The ends of pages hold the rows. */
+TEST(sql_persistent, damaged_file_is_rebuilt)
+{
+    struct world *w = world_new(1, 20);
+
+    CHECK_STR(run(w, TOTALS), "");
+    for (int i = 0; i < 48; i++) {
+        FILE *file = fopen(state_file(w), "r+");
+
+        fseek(file, i % 4 * 4096 + (i < 4 ? 0 : 4095 - 3 * i), SEEK_SET);
+        fputc('7', file);
+        fclose(file);
+        w->n_orders = 0;
+        add_orders(w, 20);
+        CHECK_STR(run(w, TOTALS), "");
+    }
+    check_totals(w);
+    world_drop(w);
+}
+
+static const int other_orders[] = {2, 10, 50};
+
+/* A file from another cluster isn't used, whether its offset is lower, the same, or higher. */
+TEST_EACH(sql_persistent, file_of_another_cluster_is_rebuilt, other_orders)
+{
+    struct world *w = world_new(1, 10), *other = world_new(1, 0);
+
+    other->n_orders = 2;
+    add_orders(other, *row);
+    CHECK_STR(run(w, TOTALS), "");
+    CHECK_STR(run(other, TOTALS), "");
+    add_orders(w, 100);
+    CHECK_STR(run(w, TOTALS), "");
+    check_totals(w);
+    world_drop(other);
+    world_drop(w);
+}
+
+/* An old file has windows that closed later. If their tombstones have expired, they don't come back. */
+TEST(sql_persistent, old_file_is_rebuilt_if_tombstones_have_expired)
+{
+    static const char query[] =
+        "CREATE TABLE `totals` AS SELECT 'all' AS k, count(*) AS n FROM orders "
+        "WINDOW TUMBLING (SIZE 1 MINUTE, GRACE PERIOD 1 SECOND) GROUP BY 'all' EMIT FINAL";
+    struct world *w = world_new(1, 4);
+    const char *directory = w->options.state_dir;
+
+    CHECK_STR(run(w, query), "");
+    w->options.state_dir = NULL;
+    w->cluster->now_ms += 3600000;
+    add_orders(w, 2);
+    CHECK_STR(run(w, query), "");
+    compact_state(w);
+
+    w->options.state_dir = directory;
+    w->cluster->now_ms += 3600000;
+    add_orders(w, 6);
+    CHECK_STR(run(w, query), "");
+    CHECK_STR(run(w, "SELECT n FROM records('totals') ORDER BY rowtime"), "4; 2");
+    world_drop(w);
+}
+
+static void limit_file_size(rlim_t bytes)
+{
+    struct rlimit limit;
+
+    signal(SIGXFSZ, SIG_IGN);
+    getrlimit(RLIMIT_FSIZE, &limit);
+    limit.rlim_cur = bytes < limit.rlim_max ? bytes : limit.rlim_max;
+    setrlimit(RLIMIT_FSIZE, &limit);
+}
+
+static void free_disk(struct world *w)
+{
+    limit_file_size(RLIM_INFINITY);
+    add_orders(w, 5);
+    w->event = compact_state; /* gives the query time for its back-off */
+}
+
+static void fill_disk(struct world *w)
+{
+    limit_file_size(0);
+    add_orders(w, 5);
+    w->event = free_disk;
+}
+
+/* A query waits while its file can't be written. */
+TEST(sql_persistent, query_survives_a_full_disk)
+{
+    struct world *w = world_new(1, 5);
+
+    w->event = fill_disk;
+    CHECK_STR(run(w, TOTALS), "");
+    check_totals(w);
+    world_drop(w);
+}
+
+/* ---- what can't be continued ---- */
+
+static void delete_unread_input(struct world *w)
+{
+    add_orders(w, 4);
+    topic(w, "orders")->partitions.v[1].start = 6;
+}
+
+static void empty_input(struct world *w)
+{
+    topic(w, "orders")->is_deleted = true;
+    memory_create_topic(w->cluster, "orders", 2);
+}
+
+static void replace_input(struct world *w)
+{
+    empty_input(w);
+    add_orders(w, 30);
+}
+
+/* Simulates a topic that was created again with the same records, and four more. Only its id reveals that. */
+static void change_input_id(struct world *w)
+{
+    topic(w, "orders")->id.b[15]++;
+    add_orders(w, 4);
+}
+
+static void restore_input(struct world *w)
+{
+    change_input_id(w);
+    topic(w, "orders")->is_restored = true;
+}
+
+static void restore_other_input(struct world *w)
+{
+    replace_input(w);
+    restore_input(w);
+}
+
+static void delete_state(struct world *w)
+{
+    topic(w, STATE_TOPIC)->is_deleted = true;
+}
+
+static void empty_state(struct world *w)
+{
+    delete_state(w);
+    memory_create_topic(w->cluster, STATE_TOPIC, 1);
+}
+
+static void delete_position(struct world *w)
+{
+    memory_append(w->cluster, STATE_TOPIC, 0, -1, "#position 0 1", NULL);
+}
+
+static void write_newer_checkpoint(struct world *w)
+{
+    memory_append(w->cluster, STATE_TOPIC, 0, -1, "#checkpoint", "3 0");
+}
+
+static void write_state_of_0_2_0(struct world *w)
+{
+    empty_state(w);
+    memory_append(w->cluster, STATE_TOPIC, 0, -1, "#definition", ":{\"version\":1}");
+    memory_append(w->cluster, STATE_TOPIC, 0, -1, "#checkpoint", "1 e5f104c3cc85eab8");
+}
+
+static void delete_results(struct world *w)
+{
+    topic(w, "totals")->is_deleted = true;
+}
+
+static void empty_results(struct world *w)
+{
+    delete_results(w);
+    memory_create_topic(w->cluster, "totals", 2);
+}
+
+static const struct {
+    void (*change)(struct world *w);
+    const char *error;
+} losses[] = {
+    {delete_unread_input, "offsets 5 to 5 of partition 1 of orders were deleted"},
+    {empty_input, "created again"},
+    {replace_input, "created again"},
+    {change_input_id, "created again"},
+    {restore_other_input, "created again"},
+    {delete_state, "has records already"},
+    {empty_state, "has records already"},
+    {delete_position, "damaged"},
+    {write_newer_checkpoint, "newer version"},
+    {write_state_of_0_2_0, "0.2.0, or write to another topic. To start over"},
+    {delete_results, "was deleted"},
+    {empty_results, "was deleted"},
+};
+
+/* A query whose results would be wrong says why, and can start over once its two topics are deleted. */
+TEST_EACH(sql_persistent, query_refuses_to_continue_after_a_loss, losses)
+{
+    struct world *w = world_new(1, 10);
+
+    CHECK_STR(run(w, TOTALS), "");
+    row->change(w);
+    CHECK_FAILS(w, TOTALS, row->error);
+    CHECK(!w->sql->error.retriable);
+
+    if (topic(w, STATE_TOPIC))
+        delete_state(w);
+    if (topic(w, "totals"))
+        delete_results(w);
+    add_orders(w, 3);
+    CHECK_STR(run(w, TOTALS), "");
+    check_totals(w);
+    world_drop(w);
+}
+
+static void replace_input_during_pause(struct world *w)
+{
+    for (int i = 0; i < 2; i++)
+        topic(w, "orders")->partitions.v[i] = (struct memory_partition){0};
+    add_orders(w, 30);
+    w->cluster->now_ms += 60000;
+}
+
+/* Nothing is committed from a topic that was replaced while the process was paused, though its reader hasn't noticed that. */
+TEST(sql_persistent, input_is_checked_after_a_pause)
+{
+    struct world *w = world_new(1, 10);
+
+    w->event = replace_input_during_pause;
+    CHECK_FAILS(w, TOTALS, "created again");
+    CHECK_STR(run(w, "SELECT sum(n) FROM latest('totals')"), "10");
+    world_drop(w);
+}
+
+/* Nothing is committed from a topic that was replaced between two fetches. */
+TEST(sql_persistent, input_id_is_checked_before_each_commit)
+{
+    struct world *w = world_new(1, 10);
+
+    w->event = change_input_id;
+    CHECK_FAILS(w, TOTALS, "created again");
+    CHECK_STR(run(w, "SELECT sum(n) FROM latest('totals')"), "10");
+    world_drop(w);
+}
+
+/* A query follows its input through a restore, which changes the id. */
+TEST(sql_persistent, query_continues_with_a_restored_input)
+{
+    struct world *w = world_new(1, 10);
+
+    w->event = restore_input;
+    CHECK_STR(run(w, TOTALS), "");
+    check_totals(w);
+    world_drop(w);
+}
+
+/* A query runs while brokers report no topic id. It stores the first id that they report, and remembers it if they stop. */
+TEST(sql_persistent, query_continues_without_ids)
+{
+    struct world *w = world_new(1, 10);
+
+    for (int i = 0; i < 3; i++) {
+        topic(w, "orders")->id = (struct uuid){{i == 1}};
+        add_orders(w, 4);
+        CHECK_STR(run(w, TOTALS), "");
+        check_totals(w);
+    }
+    change_input_id(w);
+    CHECK_FAILS(w, TOTALS, "created again");
+    world_drop(w);
+}
+
+/* If a query's input is created again before the query has read anything, it reads all of the new topic. */
+TEST(sql_persistent, empty_input_may_be_replaced)
+{
+    struct world *w = world_new(1, 0);
+
+    w->event = change_input_id;
+    CHECK_STR(run(w, "CREATE STREAM s (id INT) WITH (kafka_topic = 'orders', value_format = 'JSON'); CREATE "
+                     "STREAM a AS SELECT id FROM s"),
+              "");
+    CHECK_STR(run(w, "SELECT count(*) FROM `A`"), "4");
+    world_drop(w);
+}
+
+/* ---- edits ---- */
+
+/* An edited condition and a new column hold from the next record on. */
+TEST(sql_persistent, edited_query_continues)
+{
+    struct world *w = world_new(1, 3);
+
+    CHECK_STR(run(w, BIG), "");
+    add_orders(w, 2);
+    CHECK_STR(run(w, "CREATE STREAM `big` AS SELECT id, shop, total FROM orders"), "");
+    CHECK_STR(run(w, "SELECT id, total FROM big ORDER BY 1"), "1|NULL; 3|1; 4|8");
+    CHECK_FAILS(w, BIG, "must keep its name");
+    world_drop(w);
+}
+
+static const struct {
+    const char *select, *error;
+} wrong_edits[] = {
+    {"shop, count(*) AS n FROM orders GROUP BY shop", "the column SUM"},
+    {"shop, count(*) AS n, max(total) AS sum FROM orders GROUP BY shop", "aggregates"},
+    {"shop, count(*) AS n, sum(total) AS sum FROM other GROUP BY shop", "same streams"},
+};
+
+/* An edit that doesn't fit the state or the results is refused, and fences no process. */
+TEST_EACH(sql_persistent, wrong_edit_is_refused, wrong_edits)
+{
+    struct world *w = world_new(1, 10);
+
+    memory_create_topic(w->cluster, "other", 1);
+    memory_append(w->cluster, "other", 0, -1, NULL, "{\"shop\":\"a\",\"total\":1}");
+    CHECK_STR(run(w, TOTALS), "");
+
+    const int64_t end = topic(w, STATE_TOPIC)->partitions.v[0].end;
+
+    CHECK_FAILS(w, arena_printf(&w->arena, "CREATE TABLE `totals` AS SELECT %s", row->select), row->error);
+    CHECK_EQ(topic(w, STATE_TOPIC)->partitions.v[0].end, end);
+    world_drop(w);
+}
+
+/* The columns of the first start hold for good, whatever a later sample would show. */
+TEST(sql_persistent, restart_keeps_columns)
+{
+    static const char query[] = "CREATE STREAM copy AS SELECT * FROM orders";
+    struct world *w = world_new(1, 1);
+
+    CHECK_STR(run(w, query), "");
+    topic(w, "orders")->partitions.v[0].start = 1;
+    memory_append(w->cluster, "orders", 0, -1, NULL, "{\"id\":1,\"new\":2}");
+    CHECK_STR(run(w, query), "");
+    CHECK_STR(run(w, "SELECT rowvalue_text FROM copy WHERE id = 1"),
+              "{\"id\":1,\"shop\":null,\"total\":null}");
+    world_drop(w);
+}
+
+/* 'latest' means the end at the first start, so a restart skips nothing. */
+TEST(sql_persistent, latest_counts_only_once)
+{
+    struct world *w = world_new(1, 0);
+
+    for (int i = 0; i < 2; i++) {
+        add_orders(w, 2);
+        CHECK_STR(run(w, "SET 'auto.offset.reset' = 'latest'; CREATE STREAM a AS SELECT id FROM orders"), "");
+    }
+    CHECK_STR(run(w, "SELECT id FROM a ORDER BY 1"), "2; 3");
+    world_drop(w);
+}
+
+/* ---- no record stops a query ---- */
+
+#define NOTES                                                                                                \
+    "CREATE STREAM notes (k STRING KEY, n INT, text STRING) WITH (kafka_topic = 'orders', value_format = "   \
+    "'JSON');"
+#define PAD NOTES "CREATE STREAM a AS SELECT k, lpad(text, n, ' ') AS text FROM notes WHERE 1 / n >= 0;"
+
+static const struct {
+    const char *key, *value;
+    const char *type, *reason;
+} bad_records[] = {
+    {"k", "secret", "0", "JSON"},
+    {"k", "{\"n\":\"secret\"}", "0", "N"},
+    {"k", "{\"n\":0,\"text\":\"secret\"}", "1", "zero"},
+    {"k", "{\"n\":2000,\"text\":\"secret\"}", "2", "max.message.bytes"},
+    {NULL, "{\"n\":6,\"text\":\"secret\"}", "2", "compacted"},
+};
+
+/* The log has the record's place and the reason, once, and not its contents. The next record gives a result. */
+TEST_EACH(sql_persistent, bad_record_goes_to_the_log, bad_records)
+{
+    struct property settings[] = {{.name = "cleanup.policy", .value = "compact"},
+                                  {.name = "max.message.bytes", .value = "1000"}};
+    struct world *w = world_new(1, 0);
+
+    memory_create_topic(w->cluster, "A", 2)->settings = (struct properties){.v = settings, .n = 2};
+    memory_append(w->cluster, "orders", 1, -1, row->key, row->value);
+    memory_append(w->cluster, "orders", 1, -1, "k", "{\"n\":4,\"text\":\"good\"}");
+    CHECK_STR(run(w, PAD), "");
+    CHECK_STR(run(w, PAD), "");
+    CHECK_STR(run(w, "SELECT text FROM records('A')"), "good");
+    CHECK_STR(run(w, "SELECT source_topic, source_partition, source_offset, message->type, rowvalue_text "
+                     "LIKE '%secret%' FROM ksql_processing_log"),
+              arena_printf(&w->arena, "orders|1|0|%s|false", row->type));
+    CHECK(strstr(run(w, "SELECT reason FROM ksql_processing_log"), row->reason));
+    world_drop(w);
+}
+
+static const int64_t wrong_times[] = {1, MEMORY_START_MS * 1000};
+
+/* It gets a time that its topic accepts, and the log says so. */
+TEST_EACH(sql_persistent, no_result_is_lost_for_its_time, wrong_times)
+{
+    struct property settings[] = {{.name = "cleanup.policy", .value = "compact"},
+                                  {.name = "message.timestamp.before.max.ms", .value = "3600000"},
+                                  {.name = "message.timestamp.after.max.ms", .value = "3600000"}};
+    struct world *w = world_new(1, 0);
+
+    memory_create_topic(w->cluster, "A", 2)->settings = (struct properties){.v = settings, .n = 3};
+    memory_append(w->cluster, "orders", 1, *row, "k", "{}");
+    memory_append(w->cluster, "orders", 1, -1, "k", "{}");
+    CHECK_STR(run(w, NOTES "CREATE TABLE a AS SELECT k, count(*) AS n FROM notes GROUP BY k"), "");
+    CHECK_STR(run(w, "SELECT n FROM records('A') WHERE abs(rowtime - unix_timestamp()) < 3600000"), "1; 2");
+    CHECK(strstr(run(w, "SELECT reason FROM ksql_processing_log"), "message.timestamp."));
+    world_drop(w);
+}
+
+/* The line has its place. */
+TEST(sql_persistent, late_row_goes_to_the_log)
+{
+    struct world *w = world_new(1, 0);
+
+    memory_append(w->cluster, "orders", 1, -1, "k", "{}");
+    memory_append(w->cluster, "orders", 1, 1, "k", "{}");
+    CHECK_STR(run(w, NOTES
+                  "CREATE TABLE a AS SELECT k, count(*) FROM notes WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY k"),
+              "");
+    CHECK_STR(run(w, "SELECT level, source_topic, source_partition, source_offset FROM ksql_processing_log"),
+              "WARN|orders|1|1");
+    world_drop(w);
+}
+
+/* A flood of bad records is counted, and doesn't flood the log. */
+TEST(sql_persistent, log_has_a_bounded_rate)
+{
+    struct world *w = world_new(1, 0);
+    struct sql_reports reports;
+
+    for (int i = 0; i < 1500; i++)
+        memory_append(w->cluster, "orders", 0, -1, NULL, "bad");
+    CHECK_STR(run(w, PAD), "");
+    CHECK_STR(run(w, "SELECT count(source_offset), sum(CAST(regexp_extract('logged: (.*)', reason, 1) AS "
+                     "INT)) FROM ksql_processing_log"),
+              "1000|500");
+    CHECK(sql_status_read(w->cluster, &w->arena, SQL_DEFAULT_SERVICE_ID, &reports, &w->sql->error));
+    CHECK_EQ(sql_status_find(&reports, "_weir-sql-A")->counts.skipped, 1500);
+    world_drop(w);
+}
+
+/* ---- several topics and partitions ---- */
+
+/* A query can read the results of those before it, and a join waits until they have built its table. */
+TEST(sql_persistent, chained_query_sees_the_whole_history)
+{
+    for (int seed = 0; seed < 4; seed++) {
+        struct world *w = world_new(seed, 600);
+
+        CHECK_STR(run(w, BIG "CREATE TABLE shops AS SELECT shop, count(*) AS n FROM `big` GROUP BY shop;"
+                             "CREATE STREAM a AS SELECT o.shop, id FROM orders o JOIN shops s ON o.shop = "
+                             "s.shop WHERE total >= 5"),
+                  "");
+        CHECK_STR(run(w, "SELECT count(*) FROM a"), "300");
+        world_drop(w);
+    }
+}
+
+/* Compaction removes a key's old rows only within a partition. */
+TEST(sql_persistent, key_of_a_table_keeps_its_partition_when_the_topic_grows)
+{
+    struct world *w = world_new(1, 101);
+
+    CHECK_STR(run(w, TOTALS), "");
+    memory_create_topic(w->cluster, "totals", 5);
+    add_orders(w, 101);
+    CHECK_STR(run(w, TOTALS), "");
+    CHECK_STR(run(w, "SELECT rowkey FROM records('totals') GROUP BY rowkey HAVING min(rowpartition) < "
+                     "max(rowpartition)"),
+              "");
+    world_drop(w);
+}
+
+/* A result without a key also stays in the partition of its record. */
+TEST(sql_persistent, result_keeps_the_time_and_headers_of_its_record)
+{
+    const struct sql_header header = {SLICE("trace"), SLICE("7")};
+    struct world *w = world_new(1, 0);
+
+    memory_append_record(w->cluster, "orders",
+                         &(struct sql_record){.partition = 1,
+                                              .timestamp = 5,
+                                              .value = SLICE("{\"id\":1}"),
+                                              .headers = &header,
+                                              .n_headers = 1});
+    CHECK_STR(run(w, "CREATE STREAM a AS SELECT id FROM orders"), "");
+    CHECK_STR(run(w, "SELECT rowpartition, rowtime, rowheaders[1]->key FROM a"), "1|5|trace");
+    world_drop(w);
+}
+
+static void add_partition(struct world *w)
+{
+    memory_create_topic(w->cluster, "orders", 3);
+    memory_append(w->cluster, "orders", 2, -1, NULL, "{\"shop\":\"new\",\"total\":1}");
+}
+
+/* A partition that is added while the query runs is read from its start. */
+TEST(sql_persistent, new_partition_is_read)
+{
+    struct world *w = world_new(1, 4);
+
+    w->event = add_partition;
+    CHECK_STR(run(w, TOTALS), "");
+    check_totals(w);
+    world_drop(w);
+}
+
+/* Later versions must read these records. */
+TEST(sql_persistent, stored_records_keep_their_format)
+{
+    struct world *w = world_new(1, 1);
+
+    CHECK_STR(run(w, "CREATE STREAM s (id INT) WITH (kafka_topic = 'orders', value_format = 'JSON'); CREATE "
+                     "STREAM a AS SELECT id FROM s"),
+              "");
+    CHECK_STR(
+        run(w, "SELECT rowkey_text, rowvalue_text FROM latest('_weir-sql-A') WHERE rowkey_text != "
+               "'#owner' ORDER BY 1"),
+        "#checkpoint|2 56be6098db194525; #counts|1 1 0 0 0; #first|{\"version\":1,\"id\":\"CSA"
+        "S_A_1\",\"stateTopic\":\"_weir-sql-A\",\"text\":\"CREATE STREAM a AS SELECT id FROM s\",\""
+        "creator\":null,\"creatorHost\":null,\"types\":{},\"inputs\":[{\"version\":1,\"name\":\"S\",\"t"
+        "opic\":\"orders\",\"key\":{\"format\":\"KAFKA\",\"unwrapped\":true},\"value\":{\"format\":\"JSON"
+        "\"},\"columns\":[{\"name\":\"ID\",\"type\":\"INTEGER\"}]}],\"sink\":{\"version\":1,\"name\":\"A\",\""
+        "topic\":\"A\",\"derived\":true,\"key\":{\"format\":\"KAFKA\",\"unwrapped\":true},\"value\":{\"fo"
+        "rmat\":\"JSON\"},\"columns\":[{\"name\":\"ID\",\"type\":\"INTEGER\"}]},\"settings\":{\"auto.offs"
+        "et.reset\":\"earliest\"},\"starts\":[]}; #layout|version 1\nread topic orders as a str"
+        "eam\n; #partitions|2; #position 0 0|1 0 4b8e6d8dff509ef4; #position 0 1|0 -1 0; #topic "
+        "0|AQAAAAAAAAAAAAAAAAAAAA");
+    CHECK_STR(
+        run(w, "SELECT rowkey_text, regexp_replace(rowvalue_text, '[0-9]{13}', '1') FROM "
+               "latest('_weir-sql-default_-status')"),
+        "_weir-sql-A|{\"version\":1,\"id\":\"CSAS_A_1\",\"server\":null,\"headless\":true,\"state\":\""
+        "RUNNING\",\"time\":1,\"lag\":0,\"read\":1,\"written\":1,\"skipped\":0,\"failed\":0,\"late\":0,\""
+        "error\":null,\"errorTime\":0,\"inputs\":[{\"topic\":\"orders\",\"position\":1}]}");
+    world_drop(w);
+}

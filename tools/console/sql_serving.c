@@ -1,0 +1,355 @@
+/* Starts and stops the parts of a server, and reads the cluster's ACLs for them. */
+#include "tools/console/sql_serving.h"
+#include "base/call.h"
+#include "base/check.h"
+#include "base/text/text.h"
+#include "metadata/acl.h"
+#include "metadata/image.h"
+#include "net/client/client_security.h"
+#include "sql/common/report.h"
+#include "sql/server/commands.h"
+#include "sql/server/routes.h"
+#include "sql/service/service.h"
+#include "tools/cli/connect_advice.h"
+#include "tools/cli/settings.h"
+#include "tools/client/session.h"
+#include <semaphore.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+enum { TICK_MS = 100, RULES_MS = 1000 };
+
+struct server {
+    struct tool *tool;
+    const struct sql_server_options *options;
+    struct sql_routes routes;
+    struct addr at;
+    struct tls_context *tls;
+    struct http *http;
+    enum err listen_err;
+    struct msg msg;
+    sem_t loop_done;
+};
+
+static int64_t now_ms(const struct server *s)
+{
+    return sql_cluster_monotonic_ms(s->options->cluster);
+}
+
+/* ---- the rules of access ---- */
+
+static const void *send_request(struct tool *t, struct client_route route, int16_t api, const void *in,
+                                struct sql_error *e)
+{
+    const struct client_call *call = session_try(t, route, api, in);
+
+    if (!call->err)
+        return call->out;
+    sql_fail(e, "%s",
+             call->connect_error ? connect_advice(session_arena(t), call->connect_error, false)
+                                 : "the cluster doesn't respond");
+    e->retriable = !call->connect_error || !connect_problem_is_lasting(call->connect_error->problem);
+    return NULL;
+}
+
+static bool fail_to_read_rules(struct sql_error *e, int code)
+{
+    return sql_fail(
+        e,
+        "the server can't learn its callers' rights (Kafka's error %d). Its user needs `weir acls --add "
+        "--allow-principal SERVER --cluster --operation Describe --operation DescribeConfigs`",
+        code);
+}
+
+/* A setting without a value isn't set, unless the broker hides it. */
+static void apply_setting(struct arena *a,
+                          const struct DescribeConfigsResponse_DescribeConfigsResourceResult *c,
+                          struct sql_access_rules *rules)
+{
+    if (slice_is(c->name, "super.users"))
+        rules->super_users = arena_str(a, c->value);
+    else if (slice_is(c->name, "allow.everyone.if.no.acl.found"))
+        rules->without_acl = c->is_sensitive           ? SQL_NO_ACL_UNKNOWN
+                             : slice_is_true(c->value) ? SQL_NO_ACL_ALLOWS
+                                                       : SQL_NO_ACL_DENIES;
+}
+
+static bool read_settings(struct tool *t, int32_t broker, struct sql_access_rules *rules, struct sql_error *e)
+{
+    struct arena *a = session_arena(t);
+    struct slice names[] = {SLICE("super.users"), SLICE("allow.everyone.if.no.acl.found")};
+    struct DescribeConfigsRequest_DescribeConfigsResource resource = {
+        CONFIG_BROKER, SLICE(arena_printf(a, "%d", broker)), {names, 2}};
+    const struct DescribeConfigsRequest in = {.resources = {&resource, 1}};
+    const struct DescribeConfigsResponse *out =
+        send_request(t, client_node(broker), API_DescribeConfigs, &in, e);
+
+    if (!out)
+        return false;
+    if (out->results.n != 1 || out->results.v[0].error_code)
+        return fail_to_read_rules(e, out->results.n == 1 ? out->results.v[0].error_code : -1);
+    for (int i = 0; i < out->results.v[0].configs.n; i++)
+        apply_setting(a, &out->results.v[0].configs.v[i], rules);
+    return true;
+}
+
+/* It asks the broker that the cluster names for admin requests, which is alive and has current metadata. */
+static bool read_rules(struct server *s, struct sql_access_rules *rules, struct sql_error *e)
+{
+    struct tool *t = s->tool;
+    const struct DescribeAclsRequest all = {.resource_type_filter = RES_ANY,
+                                            .pattern_type_filter = ACL_ANY_PATTERN,
+                                            .operation = OP_ANY,
+                                            .permission_type = ACL_ANY_PERMISSION};
+    const struct MetadataResponse *cluster =
+        send_request(t, client_any(), API_Metadata, &(struct MetadataRequest){0}, e);
+
+    s->routes.reaches_cluster = cluster != NULL;
+    if (!cluster ||
+        !(rules->acls = send_request(t, client_node(cluster->controller_id), API_DescribeAcls, &all, e)))
+        return false;
+    if (!s->routes.cluster_id)
+        s->routes.cluster_id = arena_str(&t->arena, cluster->cluster_id);
+    if (rules->acls->error_code == err_wire(E_SECURITY_DISABLED)) {
+        rules->acls = NULL;
+        return true;
+    }
+    return rules->acls->error_code ? fail_to_read_rules(e, rules->acls->error_code)
+                                   : read_settings(t, cluster->controller_id, rules, e);
+}
+
+static bool update_rights(struct server *s, struct sql_error *e)
+{
+    struct sql_access_rules rules = {0};
+    const int64_t began_ms = now_ms(s);
+    const bool ok =
+        read_rules(s, &rules, e) && sql_rights_update(s->routes.shared.rights, &rules, began_ms, e);
+
+    session_reset_arena(s->tool);
+    return ok;
+}
+
+/* A query without a creator was stored by someone who may write the catalog itself. Unknown rights pause a query, like missing ones. */
+static bool check_creator(void *server, const struct sql_definition *d, struct sql_error *e)
+{
+    const struct server *s = server;
+    struct sql_rights *rights = s->routes.shared.rights;
+    const struct sql_identity who = {d->creator, d->creator_host};
+    bool ok = d->creator ? sql_rights_check(rights, who, SQL_RIGHT_WRITE, d->sink->topic, now_ms(s), e)
+                         : sql_rights_are_known(rights, now_ms(s), e);
+
+    for (int i = 0; ok && d->creator && i < d->inputs.n; i++)
+        ok = sql_rights_check(rights, who, SQL_RIGHT_READ, d->inputs.v[i]->topic, now_ms(s), e);
+    e->retriable = false;
+    return ok;
+}
+
+/* Very many ACLs are read less often, so that this takes at most a tenth of the time. */
+static void watch_cluster(struct server *s, const struct sql_service *service)
+{
+    struct sql_error logged = {0};
+
+    for (int64_t due_ms = 0; sql_cluster_sleep_until(s->options->cluster, now_ms(s) + TICK_MS);) {
+        const int64_t began_ms = now_ms(s);
+        struct sql_error e = {0};
+
+        s->routes.runs_queries = sql_service_is_healthy(service);
+        if (began_ms < due_ms)
+            continue;
+        const bool ok = update_rights(s, &e);
+
+        if (strcmp(e.message, logged.message) != 0)
+            s->options->log(NULL, ok ? "the cluster and its ACLs are in order again" : e.message);
+        logged = e;
+        due_ms = began_ms + RULES_MS + (ok ? MIN(10 * (now_ms(s) - began_ms), SQL_RIGHTS_MAX_AGE_MS / 3) : 0);
+    }
+}
+
+/* ---- the NET loop ---- */
+
+static void wake_main_thread(struct msg *msg)
+{
+    ASSERT(sem_post(&container_of(msg, struct server, msg)->loop_done) == 0);
+}
+
+static void start_listening(struct msg *msg)
+{
+    struct server *s = container_of(msg, struct server, msg);
+
+    s->listen_err = http_listen(s->http, &s->at);
+    wake_main_thread(msg);
+}
+
+static void stop_serving(struct msg *msg)
+{
+    struct server *s = container_of(msg, struct server, msg);
+    struct call_group *parts =
+        call_group_new(s->tool->heap, s->tool->net, call_begin(s->tool->net, msg, wake_main_thread));
+
+    http_stop(s->http, call_group_add(parts, NULL));
+    sql_workers_stop(s->routes.workers, call_group_add(parts, NULL));
+    if (s->routes.logins)
+        sql_logins_stop(s->routes.logins);
+    call_group_close(parts);
+}
+
+static void run_on_loop(struct server *s, msg_fn run)
+{
+    loop_post(s->tool->net, &s->msg, run);
+    while (sem_wait(&s->loop_done) != 0)
+        continue; /* a signal has interrupted it */
+}
+
+/* ---- the start ---- */
+
+static void print_url(struct server *s)
+{
+    struct tool *t = s->tool;
+    const char *host = flag_text(&t->flags, "host");
+    const char *url = arena_printf(&t->arena, strchr(host, ':') ? "%s://[%s]:%d" : "%s://%s:%d",
+                                   s->tls ? "https" : "http", host, s->at.port);
+
+    row_begin(&t->rows, NULL);
+    row_text(&t->rows, "url", SLICE(url));
+    row_int(&t->rows, "port", s->at.port);
+    row_print(&t->rows, "The SQL server listens on {url}\n");
+    row_end(&t->rows);
+    tool_flush(t);
+}
+
+static void run_service(struct server *s)
+{
+    const struct sql_server_options *o = s->options;
+    char machine[256] = "";
+    struct sql_error e;
+
+    (void)gethostname(machine, sizeof(machine) - 1);
+    const struct sql_service_options options = {
+        .service_id = o->service_id,
+        .name = arena_printf(&s->tool->arena, "%s:%d", machine, s->at.port),
+        .state_dir = o->state_dir,
+        .definitions = o->definitions,
+        .n_definitions = o->n_definitions,
+        .user = s,
+        .check_rights = check_creator,
+        .rights_interval_ms = RULES_MS,
+        .notice = o->log};
+    struct sql_service *service = sql_service_start(o->heap, o->cluster, &options, &e);
+
+    if (!service) {
+        tool_fail(s->tool, "%s", e.message);
+        return;
+    }
+    print_url(s);
+    watch_cluster(s, service);
+    sql_service_stop(service);
+}
+
+static void serve(struct server *s)
+{
+    struct tool *t = s->tool;
+    struct sql_shared *shared = &s->routes.shared;
+
+    shared->commands = sql_commands_new(shared->heap);
+    shared->engine.table_cache = sql_table_cache_new(shared->heap, shared->cluster, s->options->state_dir);
+    s->routes.workers = sql_workers_new(t->io, t->net, shared);
+    s->routes.logins = shared->has_logins ? sql_logins_new(&t->options) : NULL;
+    const struct http_options http = sql_routes_http_options(&s->routes, t->pool);
+
+    s->http = http_new(t->io, t->net, &http);
+    http_set_tls(s->http, s->tls);
+    ASSERT(sem_init(&s->loop_done, 0, 0) == 0);
+    run_on_loop(s, start_listening);
+    if (s->listen_err)
+        tool_fail(t, "port %d of %s can't be used: %s; choose another with --port or --host", s->at.port,
+                  flag_text(&t->flags, "host"),
+                  s->listen_err == E_NOENT ? "this machine has no such address" : err_text(s->listen_err));
+    else
+        run_service(s);
+    run_on_loop(s, stop_serving);
+    http_drop(s->http);
+    if (s->routes.logins)
+        sql_logins_drop(s->routes.logins);
+    sql_workers_drop(s->routes.workers);
+    sql_table_cache_drop(shared->engine.table_cache);
+    sql_commands_drop(shared->commands);
+}
+
+static const char *get_setting(const void *settings, const char *name)
+{
+    return properties_get(settings, name);
+}
+
+static bool read_listener_flags(struct server *s)
+{
+    struct tool *t = s->tool;
+    const char *host = flag_text(&t->flags, "host"), *tls_path = flag_text(&t->flags, "tls-config");
+    const int64_t port = flag_number(&t->flags, "port");
+    struct properties tls = {0};
+    char why[512];
+
+    s->at.port = (uint16_t)port;
+    if (port != s->at.port)
+        tool_usage(t, "--port takes a number up to %d", UINT16_MAX);
+    else if (!ip_parse(SLICE(host), s->at.ip))
+        tool_usage(t, "--host takes an IP address, such as 0.0.0.0, not \"%s\"", host);
+    else if (tls_path && tool_read_properties(t, tls_path, &tls) && tool_expand_settings(t, &tls) &&
+             tls_context_new(t->io, &(struct security_settings){.get = get_setting, .arg = &tls}, true, why,
+                             sizeof(why), &s->tls))
+        tool_usage(t, "%s: %s", tls_path, why);
+    s->routes.is_on_loopback = ip_is_loopback(s->at.ip);
+    return !t->ended;
+}
+
+static bool check_exposure(struct server *s)
+{
+    struct tool *t = s->tool;
+    const bool has_logins = s->routes.shared.has_logins = client_security_login(t->options.security) != NULL;
+
+    if (s->routes.is_on_loopback)
+        return true;
+    if (!has_logins && !flag_given(&t->flags, "allow-anonymous"))
+        tool_usage(t, "the cluster has no logins, so everybody who reaches this address could read and "
+                      "change its topics. Leave --host out, or add --allow-anonymous if the network is "
+                      "private, as in a container");
+    else if (has_logins && !s->tls && !flag_given(&t->flags, "allow-plain-http"))
+        tool_usage(t, "callers would send their passwords over the network unencrypted. Add --tls-config, or "
+                      "--allow-plain-http if a proxy adds TLS");
+    return !t->ended;
+}
+
+static const char *list_server_principals(struct tool *t)
+{
+    const struct sasl_login *login = client_security_login(t->options.security);
+    const struct flag_value *others = flag_list(&t->flags, "server-principal");
+    const char *list =
+        login && login->user && !login->by_token ? arena_printf(&t->arena, "User:%s", login->user) : "";
+
+    for (int i = 0; i < others->n; i++)
+        list = arena_printf(&t->arena, "%s;%s", list, others->list[i]);
+    return list;
+}
+
+void sql_server_run(struct tool *t, const struct sql_server_options *options)
+{
+    struct server s = {.tool = t, .options = options, .routes.is_headless = options->definitions != NULL};
+    struct sql_shared *shared = &s.routes.shared;
+    struct sql_error e;
+
+    *shared = (struct sql_shared){.heap = options->heap,
+                                  .cluster = options->cluster,
+                                  .engine = {.service_id = options->service_id, .is_server = true}};
+    if (read_listener_flags(&s) && session_begin(t) && check_exposure(&s)) {
+        shared->rights =
+            sql_rights_new(shared->heap, list_server_principals(t),
+                           arena_printf(&t->arena, SQL_INTERNAL_PREFIX "%s-", options->service_id));
+        if (update_rights(&s, &e)) {
+            serve(&s);
+        } else {
+            tool_fail(t, "%s", e.message);
+            t->exit = e.retriable ? EXIT_AGAIN : EXIT_CONFIG;
+        }
+        sql_rights_drop(shared->rights);
+    }
+    tls_context_unref(s.tls);
+}

@@ -16,7 +16,7 @@ A line is: name, type, versions, then any of
     null=10+        versions in which it may be null        tag=0, tag=0@1+   tagged, in these versions; our own fields in
     default=VALUE   else 0, false, "" or empty                                Kafka's messages begin at tag=0x7000
     ignorable       left out where the version lacks it     flexible=none     as in Kafka's schema
-    key             documentation only                      entity=topicName  what it names; tests/real/sweep.py fills it in
+    key             documentation only                      entity=topicName  what it names; tests/real/hostile/sweep.py fills it in
 
 Types: bool int8 int16 uint16 int32 uint32 int64 float64 uuid string bytes records, or a struct. A struct that is used twice is declared
 once, as `struct Name`, at the end of the file. `data Name versions= flexible=` is a message by itself; with `metadata=KEY` it is a

@@ -26,10 +26,10 @@ VERSION = re.search(r"^## ([0-9.]+),", (ROOT / "CHANGELOG.md").read_text(), re.M
 FIRST_SEED = random.Random(VERSION).randrange(10 ** 12)
 # The seeds of each scenario and of the short one, the seconds of each fuzzer, and the minutes of each test with random faults.
 AMOUNTS = {"SEEDS": "300", "SHORT_SEEDS": "5000", "SECONDS": "120", "MINUTES": "30"}
-RANDOM_FAULTS = "tests/real/test_random_faults.py"
+RANDOM_FAULTS = "tests/real/replication/test_random_faults.py"
 MIXED_FAULTS = "tests/migration/test_mixed_faults.py"
 ROUND_TRIP = "tests/migration/test_round_trip.py"
-SWEEP = "tests/real/test_sweep.py"
+SWEEP = "tests/real/hostile/test_sweep.py"
 
 # build: targets of make. tests: arguments of pytest.
 Part = collections.namedtuple("Part", "variant build jobs tests")

@@ -28,7 +28,7 @@ ALERTS_HEAD = """# Alerts for Prometheus. In prometheus.yml:
 #   scrape_configs:
 #     - job_name: weir
 #       static_configs: [{targets: ['a.example:9404', 'b.example:9404', 'c.example:9404']}]
-# Restarting the nodes one after the other fires no alert. tests/real/test_monitoring.py checks that, and that faults fire them.
+# Restarting the nodes one after the other fires no alert. tests/real/monitoring/test_monitoring.py checks that, and that faults fire them.
 # `make docs` writes this file. Severities, limits and texts are those of `weir status` and of the status page.
 groups:
   - name: weir

@@ -7,7 +7,7 @@ import pytest
 from harness import clients
 from harness.wait import until
 from real.monitored import serve_metrics
-from real.test_monitoring import Prometheus
+from real.monitoring.test_monitoring import Prometheus
 
 QUICK = ("backup.interval.ms=200", "remote.log.manager.task.interval.ms=100", "log.retention.check.interval.ms=100")
 

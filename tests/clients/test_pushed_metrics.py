@@ -9,7 +9,7 @@ from harness.node import Node
 from harness.process import Process
 from harness.wait import until
 from real.monitored import Browser, PrometheusServer, http_get, serve_metrics
-from real.test_status_page import check_screens
+from real.monitoring.test_status_page import check_screens
 
 pytestmark = pytest.mark.java
 

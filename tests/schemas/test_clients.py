@@ -7,7 +7,7 @@ from harness import clients
 from harness.certificates import Authority
 from harness.wait import LIMIT, until
 from real.single_records import read_values
-from real.test_secured_cluster import PLAIN, secured_cluster
+from real.security.test_secured_cluster import PLAIN, secured_cluster
 from schemas import orders
 from schemas.rest import Rest
 from schemas.serializers import COMMANDS, Serializer, Unavailable, id_of

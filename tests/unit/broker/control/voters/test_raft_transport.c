@@ -1,5 +1,5 @@
 /* Whole nodes as voters, and invalid connections to their controller listener. test_raft_transport_without_quorum.c
- * has a transport without a node, tests/real/test_quorum.py has real processes. */
+ * has a transport without a node, tests/real/quorum/test_quorum.py has real processes. */
 #include "base/trace.h"
 #include "broker/control/controller/control.h"
 #include "broker/control/voters/raft_transport.h"

@@ -16,11 +16,11 @@ from harness import kafka
 from harness.cleanup import at_end
 from harness.process import Process
 from harness.wait import until
-from real import tenant_attacks
+from real.hostile import tenant_attacks
 from real.messages import Client
 from real.sweep_world import GROUP, PREFIXED, TOPIC, TRANSACTIONAL_ID, acl, new_cluster
-from real.tenant import PREFIX, USER, Tenant, ask
-from real.tenant_attacks import ATTACKS, DEAD_LETTERS, DESCRIPTORS, STORED
+from real.hostile.tenant import PREFIX, USER, Tenant, ask
+from real.hostile.tenant_attacks import ATTACKS, DEAD_LETTERS, DESCRIPTORS, STORED
 
 pytestmark = [pytest.mark.java, pytest.mark.root, pytest.mark.no_sanitizer]
 

@@ -10,8 +10,8 @@ from harness.cluster import Cluster
 from harness.node import Node
 from harness.wait import LIMIT, until
 from real.monitored import Browser, http_get, serve_metrics
-from real.test_monitoring import Prometheus
-from real.test_status_page import check_screens, findings
+from real.monitoring.test_monitoring import Prometheus
+from real.monitoring.test_status_page import check_screens, findings
 from tools.queues import QUICK, described, rewind, take, wait_for_lag, write_jobs
 from tools.support import in_background
 

@@ -12,7 +12,7 @@ import pytest
 from harness import clients
 from harness.cleanup import at_end
 from harness.wait import LIMIT, until
-from real.sweep import APIS, HUGE, Sweep, targets
+from real.hostile.sweep import APIS, HUGE, Sweep, targets
 from real.sweep_world import GROUP, TOPIC, World, acl, new_cluster
 
 MEMORY = 512 << 20

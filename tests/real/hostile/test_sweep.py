@@ -8,7 +8,7 @@ from harness.node import WEIR
 from harness.process import run
 from harness.wait import until
 from real import messages
-from real.sweep import APIS, HUGE, Sweep, Target, targets
+from real.hostile.sweep import APIS, HUGE, Sweep, Target, targets
 from real.sweep_world import TOPIC, World, acl, batch, is_refused, new_cluster
 
 CALLBACK_MS = 20  # processor time

@@ -12,7 +12,7 @@ from harness.cluster import Cluster
 from harness.load import PARTITIONS, Load, end_and_check
 from harness.node import BROKER, COMBINED, CONTROLLER, Node
 from harness.wait import LIMIT, until
-from real.test_cluster_forming import Machines
+from real.quorum.test_cluster_forming import Machines
 
 QUICK = "balancer.interval.ms=300"
 SLOW_COPIES = ["balancer.bytes.per.second=1000", "replication.quota.window.num=1"]  # one batch in a second

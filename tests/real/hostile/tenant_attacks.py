@@ -11,9 +11,9 @@ from harness import wire
 from harness.wait import until
 from real import messages
 from real.messages import Client, Codec, errors
-from real.sweep import APIS, HUGE, Sweep, changed, extremes, places, targets
+from real.hostile.sweep import APIS, HUGE, Sweep, changed, extremes, places, targets
 from real.sweep_world import HOUR_MS, TOPIC, batch
-from real.tenant import (COORDINATOR_NOT_AVAILABLE, GROUP_SETTINGS, NOT_COORDINATOR, NOT_YET, POLICY_VIOLATION, USER, WIDE, WIDE_PARTITIONS,
+from real.hostile.tenant import (COORDINATOR_NOT_AVAILABLE, GROUP_SETTINGS, NOT_COORDINATOR, NOT_YET, POLICY_VIOLATION, USER, WIDE, WIDE_PARTITIONS,
                          Refused, call_all, responds, setting)
 
 DESCRIPTORS = 1024  # of a node

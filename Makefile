@@ -63,7 +63,8 @@ SQL_LIBS := $(call pkg_config,--libs sqlite3)
 # Sources: what lies in a product folder is built; nothing else needs to know. A folder may be missing, because each step
 # of the Dockerfile has only those that it needs.
 sources = $(sort $(shell find $(1) -name '*.c' 2>/dev/null))
-LIB_SRC := $(call sources,base proto schema log metadata quorum config net cluster bucket broker sql tools \
+PRODUCT := base proto schema log metadata quorum config net cluster bucket broker sql tools
+LIB_SRC := $(call sources,$(PRODUCT) \
 	! -path 'base/linux/io_uv*.c' ! -path tools/weir.c ! -path 'tools/console/program/*')
 UV_SRC := $(sort $(wildcard base/linux/io_uv*.c))
 SIM_SRC := $(call sources,tests/sim tests/wire ! -path tests/sim/main.c)
@@ -141,8 +142,13 @@ $(B)/sim: $(call obj,tests/sim/main.c $(SIM_SRC)) $(LIB)
 
 -include $(shell find $(B) -type f -name '*.d' 2>/dev/null)
 
+ALL_SRC = $(call sources,$(PRODUCT) tests)
+compile_commands.json: $(GEN_STAMP) $(GEN)/grammar.c $(GEN)/google_protobuf.txt $(GEN)/newer.pb-c.h ## how each file is compiled, for editors
+	@printf '%s\n' $(ALL_SRC) | python3 -c 'import json, os, sys; json.dump([{"directory": os.getcwd(), "file": file, \
+		"arguments": [*sys.argv[1:], "-c", file]} for file in sys.stdin.read().split()], sys.stdout, indent=1)' $(CC) $(ALL_CFLAGS) >$@
+
 clean: ## remove what was built
-	rm -rf $(filter-out $(RAFT_DIR),$(wildcard build/*)) weir
+	rm -rf $(filter-out $(RAFT_DIR),$(wildcard build/*)) weir compile_commands.json
 help: ## this list
-	@grep -hE '^[a-z0-9-]+:.*##' Makefile $(TARGET_FILES) | sed -E 's/:.*## /\t/' | expand -t 16
-.PHONY: all requirements clean help
+	@grep -hE '^[a-z0-9_.-]+:.*##' Makefile $(TARGET_FILES) | sed -E 's/:.*## /\t/' | expand -t 23
+.PHONY: all requirements compile_commands.json clean help

@@ -2,7 +2,7 @@
  * Always: value_add_*() appends one JSON value, with its quotes; if it returns false, it has appended nothing. value_read_*() accepts
  *         that value. It returns false for a value of another kind or form, and adds no problem to the work. */
 #pragma once
-#include "schema/document.h"
+#include "schema/work.h"
 
 enum { VALUE_REAL_STEPS = 20, VALUE_TIME_STEPS = 8 }; /* what the caller should pay for one value */
 

@@ -2,6 +2,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+enum { STEPS_PER_JSON_VALUE = 8, JSON_BYTES_PER_STEP = 4 };
+
 struct schema_work schema_work_begin(struct arena *arena, uint64_t seed)
 {
     return (struct schema_work){.arena = arena,
@@ -58,4 +60,28 @@ const char *schema_why(struct schema_work *w)
     for (int i = 0; i < w->problems.n; i++)
         all = arena_printf(w->arena, "%s%s%s", all, i > 0 ? "; " : "", w->problems.v[i]);
     return w->exceeded ? w->exceeded : all;
+}
+
+const struct doc *schema_parse_json(struct schema_work *w, struct slice text)
+{
+    if (!schema_step(w, (int64_t)(text.len / JSON_BYTES_PER_STEP)))
+        return NULL;
+
+    const struct doc_options options = {.depth_max = SCHEMA_DEPTH_MAX,
+                                        .values_max = (w->bytes_max - w->arena->used) / DOC_VALUE_BYTES ?: 1,
+                                        .allows_nul = true};
+    struct doc_outcome outcome;
+    const struct doc *root = doc_parse(w->arena, text, &options, &outcome);
+
+    if (!schema_step(w, (int64_t)outcome.n_values * STEPS_PER_JSON_VALUE))
+        return NULL;
+    if (root)
+        return root;
+    if (outcome.is_limit)
+        schema_fail(w, "%s", outcome.why);
+    else if (text.len > 0 && memchr(text.p, '\n', text.len))
+        schema_fail(w, "line %d isn't valid JSON: %s", outcome.line, outcome.why);
+    else /* a text of one line may be any line of the user's input, so it gets no number */
+        schema_fail(w, "it isn't valid JSON: %s", outcome.why);
+    return NULL;
 }

@@ -6,6 +6,7 @@
  * Always: once a limit is exceeded, every later step fails, and schema_why() says which limit it was. */
 #pragma once
 #include "base/containers/vector.h"
+#include "base/text/json_doc.h"
 
 enum {
     SCHEMA_TEXT_MAX = 1 << 20,
@@ -35,3 +36,6 @@ void schema_leave(struct schema_work *w);
 /* Adds a problem, unless there are enough. Returns false. */
 bool schema_fail(struct schema_work *w, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 const char *schema_why(struct schema_work *w); /* the exceeded limit, or else all problems in one text */
+
+/* Parses JSON within the limits of the work. A string may contain a NUL. NULL: see schema_why(). */
+const struct doc *schema_parse_json(struct schema_work *w, struct slice text);

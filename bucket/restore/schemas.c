@@ -1,7 +1,7 @@
 /* _schemas is restored as any topic, and gets one more record. The old registry may have handed out ids after the point, and copies of
  * records with those may survive somewhere. So new ids continue after a gap. broker/services/registry/state/records.c has the format. */
 #include "bucket/restore/internal.h"
-#include "schema/document.h"
+#include "schema/work.h"
 
 #define OWNERSHIP_KEY "{\"keytype\":\"NOOP\",\"subject\":\"weir\",\"magic\":0}"
 enum { ID_GAP = 100000, TIMEOUT_MS = 30000 };
@@ -64,7 +64,7 @@ bool restore_plan_schemas(struct restore *r, struct restored_topic *t)
     if (download_run(&reader.download) && reader.ownership.len > 0) {
         struct schema_work work = schema_work_begin(&r->scratch, r->seed);
 
-        old = doc_parse(&work, bytes_slice(&reader.ownership));
+        old = schema_parse_json(&work, bytes_slice(&reader.ownership));
     }
     if (old && doc_int(doc_get(old, "lastId"), 0, INT32_MAX - 2 * ID_GAP, &last_id)) {
         add_gap_record(r, p, old, last_id + ID_GAP);

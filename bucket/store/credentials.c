@@ -3,7 +3,7 @@
 #include "base/text/text.h"
 #include "base/whole_file.h"
 #include "bucket/store/xml.h"
-#include "schema/document.h"
+#include "schema/work.h"
 
 #define CONTAINER_SERVICE "http://169.254.170.2"
 #define INSTANCE_SERVICE  "http://169.254.169.254"
@@ -108,7 +108,7 @@ static enum err ask_locally_for_key(struct fetch *f, const char *url, const char
     const char *response;
     const enum err err = ask_locally(f, "GET", url, header, &response);
     struct schema_work work = schema_work_begin(f->arena, 0);
-    const struct doc *key = doc_parse(&work, SLICE(response));
+    const struct doc *key = schema_parse_json(&work, SLICE(response));
 
     f->key = (struct access_key){member_text(key, "AccessKeyId"), member_text(key, "SecretAccessKey"),
                                  member_text(key, "Token")};

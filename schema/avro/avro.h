@@ -3,8 +3,8 @@
  * Memory: as schema/schema.h says. Types point into the JSON that defined them, and to the types of imported schemas.
  * Always: each cycle passes through a record; no branch of a union is a union; the names in a list differ. */
 #pragma once
-#include "schema/document.h"
 #include "schema/schema.h"
+#include "schema/work.h"
 
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "floats and durations are copied as they are");
 

@@ -288,7 +288,7 @@ bool avro_encode(struct schema_work *w, const struct schema *s, struct slice mes
 {
     struct encoder e = {.work = w, .out = out, .scratch.heap = w->arena->heap};
     const struct avro_type *t = avro_root(s);
-    const struct doc *d = doc_parse(w, json);
+    const struct doc *d = schema_parse_json(w, json);
     bool ok;
 
     if (!d)

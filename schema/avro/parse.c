@@ -516,7 +516,7 @@ const struct schema *avro_parse(struct schema_work *w, const struct schema_sourc
     const struct doc *d;
 
     blank_comments(text);
-    d = doc_parse(w, text);
+    d = schema_parse_json(w, text);
     heap_free(w->arena->heap, text.p);
     map_init(&p.types, w->arena->heap, w->seed);
     s->schema.format = &avro_format;

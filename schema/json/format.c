@@ -21,7 +21,7 @@ static const struct schema *parse(struct schema_work *w, const struct schema_sou
     struct js_schema *s = arena_alloc(w->arena, sizeof(*s));
 
     s->base.format = &json_schema_format;
-    s->doc = doc_parse(w, source->text);
+    s->doc = schema_parse_json(w, source->text);
     s->is_stored = source->is_stored;
     for (int i = 0; i < source->n_imports; i++) {
         const char *name = arena_str(w->arena, source->imports[i].name);
@@ -44,7 +44,7 @@ static bool can_read(struct schema_work *w, const struct schema *reader, const s
 /* It doesn't validate: many producers don't either, and their records should still be shown. */
 static bool decode(struct schema_work *w, const struct schema *s, struct slice payload, struct bytes *out)
 {
-    const struct doc *d = doc_parse(w, payload);
+    const struct doc *d = schema_parse_json(w, payload);
 
     return d && write_compactly(w, d, DOC_AS_GIVEN, out);
 }
@@ -53,7 +53,7 @@ static bool encode(struct schema_work *w, const struct schema *s, struct slice m
                    struct bytes *out)
 {
     struct js_patterns patterns = {.work = w};
-    const struct doc *d = doc_parse(w, json);
+    const struct doc *d = schema_parse_json(w, json);
     const bool is_valid = d && js_validate(&patterns, as_json(s)->root, d);
 
     js_patterns_drop(&patterns);

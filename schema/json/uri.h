@@ -1,7 +1,7 @@
 /* The texts in $id and $ref: URI references (RFC 3986) and JSON pointers (RFC 6901).
  * Memory: results lie in the work's arena. */
 #pragma once
-#include "schema/document.h"
+#include "schema/work.h"
 
 /* Returns the reference's address, without its fragment. The base may be relative or empty. */
 const char *js_uri_resolve(struct schema_work *w, const char *base, const char *reference);

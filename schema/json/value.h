@@ -2,7 +2,7 @@
  * Always: numbers are decimal and exact, so 0.3 is a multiple of 0.1, and 1.0 equals 1.
  * Errors: each function pays its steps. Once a limit is exceeded, its result means nothing. */
 #pragma once
-#include "schema/document.h"
+#include "schema/work.h"
 
 enum {
     JS_NULL = 1,

@@ -51,7 +51,7 @@ static bool read_real(struct schema_work *w, const struct doc *d, enum pb_type t
     double real;
 
     if (d->kind == DOC_STRING && isdigit(d->text.p[d->text.p[0] == '-']))
-        d = doc_parse(w, d->text);
+        d = schema_parse_json(w, d->text);
     w->problems.n = n_problems;
     if (!d || !value_read_real(d, type == PB_FLOAT ? REAL_FLOAT : REAL_DOUBLE, &real))
         return false;
@@ -345,7 +345,7 @@ bool pb_encode(struct schema_work *w, const struct schema *s, struct slice messa
 
     if (!type || type->kind != NODE_MESSAGE || type->file != e.file)
         return schema_fail(w, "the schema has no message %s", name);
-    const struct doc *d = doc_parse(w, json);
+    const struct doc *d = schema_parse_json(w, json);
 
     put_indexes(out, type == root->messages.v[0] ? root : type, 0);
     return d && put_message(&e, type, type, d);

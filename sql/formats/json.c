@@ -1,10 +1,10 @@
 /* The format JSON. Reading is the inner loop of most queries: it makes one pass, and only checks the syntax of what no column needs. */
 #include "sql/formats/json.h"
+#include "base/text/json_tokens.h"
 #include "base/text/text.h"
 #include "base/text/utf8.h"
 #include "sql/formats/format.h"
 #include "sql/types/decimal.h"
-#include "sql/types/json_tokens.h"
 #include <ctype.h>
 #include <endian.h>
 #include <math.h>
@@ -14,7 +14,7 @@ enum { SAFE_DIGITS = 15 /* fit a BIGINT and a DOUBLE */ };
 
 static bool is_connect_schema(struct arena *a, struct slice schema)
 {
-    for (struct slice rest = schema, name, value; *schema.p == '{' && sql_json_next(a, &rest, &name, &value);)
+    for (struct slice rest = schema, name, value; *schema.p == '{' && json_next(a, &rest, &name, &value);)
         if (slice_is(name, "type"))
             return true;
     return *schema.p == 'n';
@@ -26,12 +26,13 @@ struct slice sql_json_payload(struct arena *a, struct slice text)
     const uint8_t *end = text.p + text.len;
     struct slice rest, name, schema, payload;
 
-    if (text.len == 0 || *text.p != '{' || !skip_word(skip_space(text.p + 1, end), end, SLICE("\"schema\"")))
+    if (text.len == 0 || *text.p != '{' ||
+        !json_skip_word(json_skip_space(text.p + 1, end), end, SLICE("\"schema\"")))
         return text;
-    rest = sql_json_check(text);
-    const bool is_envelope = rest.p && sql_json_next(a, &rest, &name, &schema) &&
-                             is_connect_schema(a, schema) && sql_json_next(a, &rest, &name, &payload) &&
-                             slice_is(name, "payload") && !sql_json_next(a, &rest, &name, &schema);
+    rest = json_check(text);
+    const bool is_envelope = rest.p && json_next(a, &rest, &name, &schema) && is_connect_schema(a, schema) &&
+                             json_next(a, &rest, &name, &payload) && slice_is(name, "payload") &&
+                             !json_next(a, &rest, &name, &schema);
     return is_envelope ? payload : text;
 }
 
@@ -80,11 +81,11 @@ static void add_as_list(struct sql_coding *c, struct slice text)
     const char *comma = "";
 
     if (*text.p != '[') {
-        text = (*text.p == '"' ? sql_json_unquote : sql_json_compact)(c->work.arena, text);
+        text = (*text.p == '"' ? json_unquote : json_compact)(c->work.arena, text);
         bytes_add(c->out, text.p, text.len);
     } else if (schema_step(&c->work, (int64_t)text.len / 16) && schema_enter(&c->work)) {
         bytes_add(c->out, "[", 1);
-        for (struct slice element; sql_json_next(c->work.arena, &text, NULL, &element); comma = ", ") {
+        for (struct slice element; json_next(c->work.arena, &text, NULL, &element); comma = ", ") {
             bytes_add(c->out, comma, strlen(comma));
             add_as_list(c, element);
         }
@@ -109,7 +110,7 @@ static bool convert_other(struct sql_coding *c, struct slice text, const struct 
         add_as_list(c, text);
         return !c->work.exceeded && sql_take_output(c, out);
     }
-    *out = SQL_BYTES_VALUE(SQL_STRING, sql_json_compact(c->work.arena, text));
+    *out = SQL_BYTES_VALUE(SQL_STRING, json_compact(c->work.arena, text));
     return true;
 }
 
@@ -125,14 +126,14 @@ static const uint8_t *read_struct(struct sql_coding *c, const uint8_t *p, const 
     *out = SQL_ITEMS_VALUE(SQL_STRUCT, fields, shape->n_members);
     if (!schema_step(&c->work, 1))
         return NULL;
-    for (bool more = find_first(&p, end, '}'); more; more = find_next(&p, end, '}')) {
-        if (!(p = take_name(c->work.arena, p, end, &name)))
+    for (bool more = json_find_first(&p, end, '}'); more; more = json_find_next(&p, end, '}')) {
+        if (!(p = json_take_name(c->work.arena, p, end, &name)))
             return NULL;
         const struct sql_member *m = sql_shape_find(shape, name);
         const bool is_own = m && (m->keeps_case || slice_eq(m->name, name));
 
         if (!m || (!is_own && has_own_spelling[m->index])) {
-            p = skip_value(p, end);
+            p = json_skip_value(p, end);
             continue;
         }
         has_own_spelling[m->index] = is_own;
@@ -150,8 +151,8 @@ static const uint8_t *read_entry(struct sql_coding *c, const uint8_t *p, const u
 
     if (*p != '{')
         return sql_misfit_type(c, map), NULL;
-    for (bool more = find_first(&p, end, '}'); more; more = find_next(&p, end, '}')) {
-        if (!(p = take_name(c->work.arena, p, end, &name)))
+    for (bool more = json_find_first(&p, end, '}'); more; more = json_find_next(&p, end, '}')) {
+        if (!(p = json_take_name(c->work.arena, p, end, &name)))
             return NULL;
         const bool is_value = slice_is(name, "value");
 
@@ -169,13 +170,13 @@ static const uint8_t *read_items(struct sql_coding *c, const uint8_t *p, const u
     struct sql_item_list items = {0};
     struct slice name;
 
-    for (bool more = find_first(&p, end, closer); more; more = find_next(&p, end, closer)) {
+    for (bool more = json_find_first(&p, end, closer); more; more = json_find_next(&p, end, closer)) {
         struct sql_value entry[2] = {0};
 
         if (!schema_step(&c->work, 1))
             return NULL;
-        if (closer == '}' &&
-            !((p = take_name(c->work.arena, p, end, &name)) && sql_take_text(c, name, shape->key, &entry[0])))
+        if (closer == '}' && !((p = json_take_name(c->work.arena, p, end, &name)) &&
+                               sql_take_text(c, name, shape->key, &entry[0])))
             return NULL;
         p = shape->key && closer == ']' ? read_entry(c, p, end, shape, entry)
                                         : read_value(c, p, end, shape->element, &entry[1]);
@@ -192,7 +193,7 @@ static const uint8_t *read_value(struct sql_coding *c, const uint8_t *p, const u
 
     if (*p == '"') {
         out->kind = SQL_STRING;
-        after = take_string(c->work.arena, p, end, &out->bytes);
+        after = json_take_string(c->work.arena, p, end, &out->bytes);
         return after && (shape->kind == SQL_STRING || convert_string(c, out->bytes, shape, out)) ? after
                                                                                                  : NULL;
     }
@@ -201,16 +202,16 @@ static const uint8_t *read_value(struct sql_coding *c, const uint8_t *p, const u
     if ((*p == '[' && shape->kind == SQL_ARRAY) ||
         (shape->kind == SQL_MAP && (*p == '{' || (*p == '[' && c->schema))))
         return read_items(c, p, end, shape, out);
-    after = skip_value(p, end);
+    after = json_skip_value(p, end);
     return after && convert_other(c, slice_of(p, (size_t)(after - p)), shape, out) ? after : NULL;
 }
 
 static bool read_json(struct sql_coding *c, struct slice data, const struct sql_shape *shape,
                       struct sql_value *out)
 {
-    const uint8_t *end = data.p + data.len, *p = skip_space(data.p, end);
+    const uint8_t *end = data.p + data.len, *p = json_skip_space(data.p, end);
 
-    if (p < end && (p = read_value(c, p, end, shape, out)) && skip_space(p, end) == end)
+    if (p < end && (p = read_value(c, p, end, shape, out)) && json_skip_space(p, end) == end)
         return true;
     return sql_misfit(c, c->why ?: "it isn't valid JSON");
 }

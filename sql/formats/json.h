@@ -1,6 +1,6 @@
-/* What this folder needs of JSON besides json_text.h. Results point into the text. */
+/* What this folder needs of JSON besides json_scan.h. Results point into the text. */
 #pragma once
-#include "sql/types/json_text.h"
+#include "base/text/json_scan.h"
 
 /* Returns the payload of Kafka Connect's envelope {"schema":…,"payload":…}, or else the text itself. */
 struct slice sql_json_payload(struct arena *a, struct slice text);

@@ -1,10 +1,10 @@
 /* The format JSON_SR: JSON with a JSON Schema. Kafka Connect's annotations, such as connect.type, tell the types that JSON lacks.
  * A record is read like other JSON. It is written with the names of its schema, and must be valid. */
+#include "base/text/json_scan.h"
 #include "base/text/text.h"
 #include "schema/json/model.h"
 #include "schema/json/validate.h"
 #include "sql/formats/format.h"
-#include "sql/types/json_text.h"
 #include <stdlib.h>
 
 #define CONNECT_TYPE(name) ",\"title\":\"org.apache.kafka.connect.data." name "\",\"connect.version\":1"
@@ -263,7 +263,7 @@ static bool write_value(struct sql_coding *c, const struct js_node *node, const 
                         const struct sql_shape *shape)
 {
     node = resolve(c, node);
-    if (v->kind == SQL_STRING && node->types != JS_STRING && sql_json_check(v->bytes).p &&
+    if (v->kind == SQL_STRING && node->types != JS_STRING && json_check(v->bytes).p &&
         !is_valid(c, node, &(struct doc){DOC_STRING, .text = SLICE(arena_str(c->work.arena, v->bytes))})) {
         bytes_add(c->out, v->bytes.p, v->bytes.len); /* the column has JSON, for lack of a better type */
         return true;
@@ -289,7 +289,8 @@ static bool write_json_sr(struct sql_coding *c, const struct sql_value *value, c
     const size_t start = c->out->len;
 
     return write_value(c, root_of(c), value, shape) &&
-           is_valid(c, root_of(c), doc_parse(&c->work, slice_of(c->out->p + start, c->out->len - start)));
+           is_valid(c, root_of(c),
+                    schema_parse_json(&c->work, slice_of(c->out->p + start, c->out->len - start)));
 }
 
 const struct sql_format sql_json_sr_format = {

@@ -133,7 +133,7 @@ static struct sql_examples list_items(struct arena *a, const struct sql_examples
 
         n = i > 0 && examples->v[i - 1].record == x.record ? n : 0;
         for (; *x.text.p == bracket && n < ITEMS_OF_RECORD_MAX &&
-               sql_json_next(a, &rest, bracket == '{' ? &name : NULL, &value);
+               json_next(a, &rest, bracket == '{' ? &name : NULL, &value);
              n++) {
             if (with_names)
                 *vector_add(a, &items) = (struct sql_example){name, x.record};

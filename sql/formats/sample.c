@@ -154,7 +154,7 @@ static void count_schema(struct arena *a, struct census *c, struct slice data)
 static void count_data(struct arena *a, struct census *c, struct slice data)
 {
     const struct slice payload = sql_json_payload(a, data);
-    const struct sql_example json = {sql_json_check(payload), c->total++};
+    const struct sql_example json = {json_check(payload), c->total++};
 
     c->texts += sql_is_text(data);
     c->in_utf8 += utf8_ok(data);

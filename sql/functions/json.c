@@ -1,6 +1,6 @@
 /* The functions on JSON in strings. They work on the text itself, so numbers keep all their digits. */
+#include "base/text/json_scan.h"
 #include "sql/functions/builtin.h"
-#include "sql/types/json_text.h"
 #include <stdlib.h>
 
 enum { PATH_STEPS_MAX = 50 }; /* each step may read the whole text again */
@@ -8,8 +8,8 @@ enum { PATH_STEPS_MAX = 50 }; /* each step may read the whole text again */
 /* Null: the text is empty, or no JSON. As in ksqlDB, anything may follow an object or an array. */
 static struct slice read_json(struct sql_computation *c, struct slice text)
 {
-    const struct slice first = sql_json_first(text);
-    const struct slice json = first.p && strchr("[{", first.p[0]) ? first : sql_json_check(text);
+    const struct slice first = json_first(text);
+    const struct slice json = first.p && strchr("[{", first.p[0]) ? first : json_check(text);
 
     if (!json.p && slice_trim(text).len)
         sql_give_error(c, "the text isn't JSON");
@@ -28,18 +28,17 @@ static bool is_object(struct slice json)
 
 static struct sql_value as_json(struct sql_computation *c, struct slice json)
 {
-    return SQL_BYTES_VALUE(SQL_STRING, sql_json_compact(c->arena, json));
+    return SQL_BYTES_VALUE(SQL_STRING, json_compact(c->arena, json));
 }
 
 static struct sql_value as_text(struct sql_computation *c, struct slice json)
 {
-    return json.p[0] == '"' ? SQL_BYTES_VALUE(SQL_STRING, sql_json_unquote(c->arena, json))
-                            : as_json(c, json);
+    return json.p[0] == '"' ? SQL_BYTES_VALUE(SQL_STRING, json_unquote(c->arena, json)) : as_json(c, json);
 }
 
 struct sql_value sql_scalar_is_json(struct sql_computation *c)
 {
-    return sql_give_exact(c, c->v->kind != SQL_NULL && sql_json_check(c->v->bytes).p);
+    return sql_give_exact(c, c->v->kind != SQL_NULL && json_check(c->v->bytes).p);
 }
 
 /* Takes .name, [0] or ["any name"]. */
@@ -67,10 +66,10 @@ static struct slice follow_step(struct sql_computation *c, struct slice json, st
     int64_t index;
 
     if (is_array(json) && slice_int(step, 0, INT32_MAX, &index))
-        while (sql_json_next(c->arena, &rest, NULL, &value))
+        while (json_next(c->arena, &rest, NULL, &value))
             if (index-- == 0)
                 return value;
-    while (is_object(json) && sql_json_next(c->arena, &rest, &name, &value))
+    while (is_object(json) && json_next(c->arena, &rest, &name, &value))
         if (slice_eq(name, step))
             found = value;
     return found;
@@ -118,9 +117,9 @@ static bool json_equals(struct sql_computation *c, struct slice json, const stru
 
 struct sql_value sql_scalar_json_array_contains(struct sql_computation *c)
 {
-    const struct slice json = c->v->kind == SQL_NULL ? SLICE_NULL : sql_json_check(c->v->bytes);
+    const struct slice json = c->v->kind == SQL_NULL ? SLICE_NULL : json_check(c->v->bytes);
 
-    for (struct slice rest = json, element; is_array(json) && sql_json_next(c->arena, &rest, NULL, &element);)
+    for (struct slice rest = json, element; is_array(json) && json_next(c->arena, &rest, NULL, &element);)
         if (json_equals(c, element, &c->v[1]))
             return sql_give_exact(c, true);
     return sql_give_exact(c, false);
@@ -133,7 +132,7 @@ struct sql_value sql_scalar_json_array_length(struct sql_computation *c)
 
     if (!is_array(rest))
         return SQL_NULL_VALUE;
-    while (sql_json_next(c->arena, &rest, NULL, &element))
+    while (json_next(c->arena, &rest, NULL, &element))
         n++;
     return sql_give_exact(c, n);
 }
@@ -144,7 +143,7 @@ static void add_contents(struct sql_computation *c, struct slice json,
 {
     struct slice rest = json, name = SLICE_NULL, value;
 
-    while (!c->failed && sql_json_next(c->arena, &rest, is_object(json) ? &name : NULL, &value)) {
+    while (!c->failed && json_next(c->arena, &rest, is_object(json) ? &name : NULL, &value)) {
         if (is_object(json))
             sql_add_item(c, SQL_BYTES_VALUE(SQL_STRING, name));
         sql_add_item(c, convert(c, value));

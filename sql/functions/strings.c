@@ -1,7 +1,7 @@
 /* The functions on strings, many of which also take BYTES. Positions count characters in a STRING, and bytes in BYTES. */
+#include "base/text/json_scan.h"
 #include "base/text/utf8.h"
 #include "sql/functions/builtin.h"
-#include "sql/types/json_text.h"
 #include <ctype.h>
 #include <stdlib.h>
 #include <wctype.h>
@@ -236,10 +236,9 @@ struct sql_value sql_scalar_chr(struct sql_computation *c)
     sql_add_character(c, '"');
     sql_add_bytes(c, c->v->bytes);
     sql_add_character(c, '"');
-    quoted = sql_json_check(sql_finish_text(c));
-    return slice_starts_with(quoted, "\"\\u")
-               ? SQL_BYTES_VALUE(SQL_STRING, sql_json_unquote(c->arena, quoted))
-               : SQL_NULL_VALUE;
+    quoted = json_check(sql_finish_text(c));
+    return slice_starts_with(quoted, "\"\\u") ? SQL_BYTES_VALUE(SQL_STRING, json_unquote(c->arena, quoted))
+                                              : SQL_NULL_VALUE;
 }
 
 /* The process's own locale must not change a result. */

@@ -3,8 +3,8 @@
  * FUZZ_CANARY: a failure when an array with two items has been decoded. */
 #include "base/text/text.h"
 #include "fuzz.h"
-#include "schema/document.h"
 #include "schema/schema.h"
+#include "schema/work.h"
 #include <stdio.h>
 
 enum { IS_STORED = 1, SECOND_IMPORTS_FIRST = 2, STEPS = 50000 };
@@ -113,7 +113,7 @@ static void check_text(struct arena *a, const struct schema *s, struct schema_so
 
 static struct slice sort_members(struct schema_work *w, const struct bytes *json)
 {
-    const struct doc *d = doc_parse(w, bytes_slice(json));
+    const struct doc *d = schema_parse_json(w, bytes_slice(json));
     struct bytes sorted = {.heap = json->heap};
 
     if (d)
@@ -136,7 +136,7 @@ static void check_payload(struct arena *a, const struct schema *s, struct slice 
     ASSERT(json.p[0] != '[' || !memchr(json.p, ',', json.len));
 #endif
     if (!avro_format.encode(&w, s, SLICE_NULL, bytes_slice(&json), &encoded)) {
-        ASSERT(w.exceeded || strstr(schema_why(&w), "NUL byte in object key")); /* a limit of jansson */
+        ASSERT(w.exceeded || strstr(schema_why(&w), "\\u0000 isn't allowed")); /* in the key of a map */
         return;
     }
     ASSERT((avro_format.decode(&w, s, bytes_slice(&encoded), &again) &&

@@ -74,7 +74,7 @@ static struct slice decode(const struct schema *s, struct slice payload)
     return take_output(payload.p && protobuf_format.decode(&work, s, payload, &out));
 }
 
-/* The JSON of the first message can be encoded, and then decodes as itself. jansson refuses a zero in the key of a map. */
+/* The JSON of the first message can be encoded, and then decodes as itself. Only a NUL in the key of a map is refused. */
 static void check_record(const struct schema *s, struct slice payload)
 {
     const struct slice json = decode(s, payload);
@@ -83,7 +83,7 @@ static void check_record(const struct schema *s, struct slice payload)
         return;
     work.problems.n = 0;
     ASSERT(slice_eq(decode(s, encode(s, json)), json) || work.exceeded ||
-           strstr(schema_why(&work), "NUL byte in object key"));
+           strstr(schema_why(&work), "\\u0000 isn't allowed"));
 #ifdef FUZZ_CANARY
     ASSERT(!memmem(json.p, json.len, "\"n\":", 4) || memmem(json.p, json.len, "[1,-2]", 6));
 #endif

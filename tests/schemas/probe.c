@@ -7,8 +7,8 @@
  *
  * The output is {"parsed": true, "ok": true, "result": "…", "why": "", "steps": 12}. */
 #include "base/text/text.h"
-#include "schema/document.h"
 #include "schema/schema.h"
+#include "schema/work.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -55,7 +55,7 @@ static bool convert(struct schema_work *w, const struct schema *s, const struct 
 static void serve(struct arena *a, struct slice line, struct json *j)
 {
     struct schema_work w = schema_work_begin(a, 1);
-    const struct doc *in = doc_parse(&w, line), *other = doc_get(in, "writer");
+    const struct doc *in = schema_parse_json(&w, line), *other = doc_get(in, "writer");
     struct bytes result = {.heap = a->heap};
     const struct schema *s, *writer;
     enum schema_type type;

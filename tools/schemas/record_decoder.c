@@ -196,7 +196,7 @@ static struct slice decode_envelope(struct record_decoder *d, struct slice data,
         !slice_starts_with(slice_trim(slice_of(data.p + 1, data.len - 1)), "\"schema\""))
         return SLICE_NULL;
     struct schema_work w = schema_work_begin(a, 0);
-    const struct doc *all = doc_parse(&w, data), *schema = doc_get(all, "schema"),
+    const struct doc *all = schema_parse_json(&w, data), *schema = doc_get(all, "schema"),
                      *payload = doc_get(all, "payload");
 
     if (!payload || all->n != 2 || !(doc_is(schema, DOC_NULL) || doc_get(schema, "type")))

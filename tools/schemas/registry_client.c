@@ -224,7 +224,7 @@ static const struct doc *read_response(struct registry_client *r, struct arena *
 
     w.bytes_max = a->used + RESPONSE_TREE_MAX;
     w.steps_left = INT64_MAX;
-    const struct doc *d = doc_parse(&w, body);
+    const struct doc *d = schema_parse_json(&w, body);
     const char *message = (const char *)doc_string(doc_get(d, "message")).p;
 
     if (status == 200 && doc_is(d, expected))

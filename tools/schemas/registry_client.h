@@ -8,7 +8,7 @@
  *         2. Nobody who watches or redirects a connection learns a secret that Kafka's connection would have kept. */
 #pragma once
 #include "base/http_client.h"
-#include "schema/document.h"
+#include "schema/work.h"
 #include "tools/cli/tool.h"
 
 enum { REGISTRY_TIMEOUT_MS = 30000 };

@@ -1,6 +1,6 @@
 #include "tools/schemas/schema_text.h"
 #include "base/text/text.h"
-#include "schema/document.h"
+#include "schema/work.h"
 #include <sys/param.h>
 
 enum { INDENT = 2, ONE_LINE_VALUES = 8, CELLS_MAX = 25000000 };
@@ -46,7 +46,7 @@ static void print_value(struct bytes *out, const struct doc *d, int indent)
 struct slice schema_text_indent(struct arena *a, struct slice text)
 {
     struct schema_work w = schema_work_begin(a, 0);
-    const struct doc *d = doc_parse(&w, text);
+    const struct doc *d = schema_parse_json(&w, text);
     struct bytes out = {.heap = a->heap};
 
     if (!d)

@@ -1,5 +1,5 @@
 #include "clients.h"
-#include "schema/document.h"
+#include "schema/work.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/tally.h"
 #include <stdlib.h>
@@ -41,7 +41,7 @@ static int request(struct schema_client *c, const char *target, const char *body
     struct schema_work work = schema_work_begin(&c->arena, 1);
 
     sim_note(c->judge->s, "HTTP at %d: %s: %d %.150s", c->broker, target, status, (const char *)text.p);
-    c->response = status ? doc_parse(&work, text) : NULL;
+    c->response = status ? schema_parse_json(&work, text) : NULL;
     return status == OK ? OK : status / 100 == 4 ? number(c->response, "error_code") : 0;
 }
 

@@ -235,7 +235,7 @@ static void serve_settings(struct exchange *x)
 static const struct doc *parse_settings(struct exchange *x)
 {
     struct schema_work w = schema_work_begin(&x->http->arena, x->rest->seed);
-    const struct doc *body = doc_parse(&w, x->http->body);
+    const struct doc *body = schema_parse_json(&w, x->http->body);
 
     if (doc_is(body, DOC_OBJECT))
         return body;

@@ -179,7 +179,7 @@ static void read_body(struct exchange *x)
     struct parser p;
 
     parser_begin(&p, x);
-    if (!(body = doc_parse(&p.work, x->http->body)))
+    if (!(body = schema_parse_json(&p.work, x->http->body)))
         exchange_fail(x, SR_BAD_REQUEST, "The body is invalid: %s", schema_why(&p.work));
     parser_end(&p, body && read_members(&p, body));
 }

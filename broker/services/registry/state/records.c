@@ -339,8 +339,8 @@ enum err registry_replay(void *core, struct slice key, struct slice value, struc
     bool is_valid;
 
     reg->owner = OWNED_BY_OTHER;
-    r.key = doc_parse(&r.work, key);
-    r.value = value.p ? doc_parse(&r.work, value) : NULL;
+    r.key = schema_parse_json(&r.work, key);
+    r.value = value.p ? schema_parse_json(&r.work, value) : NULL;
     is_valid = r.key && (r.value || !value.p) && replay_by_type(&r);
     arena_reset(&reg->scratch);
     return is_valid ? E_OK : E_MALFORMED;

@@ -14,7 +14,7 @@
 #include "broker/services/step/step.h"
 #include "config/topic_config.h"
 #include "proto_gen.h"
-#include "schema/document.h"
+#include "schema/work.h"
 
 enum {
     SUBJECT_LEN_MAX = 500,

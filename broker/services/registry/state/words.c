@@ -88,7 +88,7 @@ bool references_read(struct schema_work *w, const struct doc *list, struct refer
 
 bool references_parse(struct schema_work *w, struct slice text, struct references *out)
 {
-    const struct doc *list = text.len > 0 ? doc_parse(w, text) : NULL;
+    const struct doc *list = text.len > 0 ? schema_parse_json(w, text) : NULL;
 
     return references_read(w, list, out) && (list || text.len == 0);
 }

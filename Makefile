@@ -12,7 +12,7 @@ BUILD = $(MAKE) --silent --no-print-directory -j$$(nproc)
 
 # The libraries, by their names in pkg-config. Kerberos and libcurl aren't linked: they are loaded when they are needed.
 PKG_CONFIG ?= pkg-config
-MODULES := libuv libzstd liblz4 snappy zlib libisal libxxhash jansson libprotobuf-c libpcre2-8 libssl libcrypto
+MODULES := libuv libzstd liblz4 snappy zlib libisal libxxhash libprotobuf-c libpcre2-8 libssl libcrypto
 CONSOLE_MODULES := rdkafka libedit sqlite3
 ALL_MODULES := $(MODULES) $(CONSOLE_MODULES) krb5-gssapi libcurl
 pkg_config = $(shell $(PKG_CONFIG) $(1) 2>/dev/null)
@@ -29,7 +29,7 @@ include deploy/libraft.mk
 REQUIRE = CC='$(CC)' CPPFLAGS='$(CPPFLAGS)' AR='$(AR)' PKG_CONFIG='$(PKG_CONFIG)' deploy/requirements.sh $(ALL_MODULES) $(DATA_MODULES)
 INSTALL := deploy/packages.sh
 DEBIAN_PACKAGES := gcc libc6-dev python3 pkg-config lemon libuv1-dev libzstd-dev liblz4-dev libsnappy-dev \
-	zlib1g-dev libisal-dev libjansson-dev libprotobuf-dev libprotobuf-c-dev protobuf-c-compiler libpcre2-dev libssl-dev \
+	zlib1g-dev libisal-dev libprotobuf-dev libprotobuf-c-dev protobuf-c-compiler libpcre2-dev libssl-dev \
 	librdkafka-dev libedit-dev libsqlite3-dev libkrb5-dev libxxhash-dev libhttp-parser-dev libcurl4-openssl-dev
 # Empty if the system has everything, from whatever source.
 BUILD_PACKAGES = $(shell $(REQUIRE) 2>/dev/null || echo $(DEBIAN_PACKAGES))

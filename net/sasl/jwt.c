@@ -1,6 +1,6 @@
 #include "net/sasl/jwt.h"
+#include "base/text/json_doc.h"
 #include "base/text/text.h"
-#include <jansson.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,62 +28,35 @@ struct jwt_rules {
     int64_t skew_ms;
 };
 
-/* ---- JSON ----
- * jansson allocates with malloc(): its allocator is the same for the whole process, so it can't be a node's heap. Each function of this
- * file frees what it has parsed before it returns, so no node ever holds such memory. */
-
-/* jansson's own limit of 2048 levels could overflow the stack of a loop. */
-static bool is_too_deep(struct slice text)
-{
-    bool in_string = false;
-    int depth = 0;
-
-    for (size_t i = 0; i < text.len && depth <= JWT_DEPTH_MAX; i++) {
-        const uint8_t c = text.p[i];
-
-        if (c == '"')
-            in_string = !in_string;
-        else if (in_string)
-            i += c == '\\';
-        else
-            depth += (c == '{' || c == '[') - (c == '}' || c == ']');
-    }
-    return depth > JWT_DEPTH_MAX;
-}
+/* ---- JSON ---- */
 
 /* NULL: the text isn't valid JSON, is nested too deeply, or has a duplicate name or a NUL in a string, which other parsers might read
- * differently. Integers are read as reals, so that a large one in an unused claim is no error. */
-static json_t *parse_json_strictly(struct slice text)
+ * differently. */
+static const struct doc *parse_json_strictly(struct arena *a, struct slice text)
 {
-    if (text.len == 0 || is_too_deep(text))
-        return NULL;
-    return json_loadb((const char *)text.p, text.len, JSON_REJECT_DUPLICATES | JSON_DECODE_INT_AS_REAL, NULL);
+    const struct doc_options options = {.depth_max = JWT_DEPTH_MAX, .refuses_duplicate_names = true};
+
+    return doc_parse(a, text, &options, NULL);
 }
 
-/* The text belongs to the value. Null if that is NULL or isn't a string. */
-static struct slice json_string_slice(const json_t *value)
+static struct slice member_text(const struct doc *object, const char *name)
 {
-    return slice_of(json_string_value(value), json_string_length(value));
-}
-
-static struct slice member_text(const json_t *object, const char *name)
-{
-    return json_string_slice(json_object_get(object, name));
+    return doc_string(doc_get(object, name));
 }
 
 /* ---- Keys and settings ---- */
 
-static struct slice member_base64(const json_t *object, const char *name, struct arena *a)
+static struct slice member_base64(const struct doc *object, const char *name, struct arena *a)
 {
     struct slice text = member_text(object, name);
 
     return text.p ? base64_read(a, text) : SLICE_NULL;
 }
 
-static struct public_key *key_read(const json_t *jwk, struct arena *a)
+static struct public_key *key_read(const struct doc *jwk, struct arena *a)
 {
     struct slice type = member_text(jwk, "kty"), use = member_text(jwk, "use");
-    const char *curve = json_string_value(json_object_get(jwk, "crv"));
+    const char *curve = doc_str(doc_get(jwk, "crv"));
 
     if (use.p && !slice_eq(use, SLICE("sig")))
         return NULL;
@@ -97,18 +70,21 @@ static struct public_key *key_read(const json_t *jwk, struct arena *a)
 struct jwt_keys *jwt_keys_new(struct heap *h, struct slice json)
 {
     struct jwt_keys *k = heap_alloc(h, sizeof(*k));
-    json_t *set = parse_json_strictly(json);
-    const json_t *list = json_object_get(set, "keys");
+    struct arena scratch;
 
     arena_init(&k->arena, h, SIZE_MAX);
-    for (size_t i = 0; i < json_array_size(list) && k->n < KEYS_MAX; i++) {
-        const json_t *jwk = json_array_get(list, i);
+    arena_init(&scratch, h, SIZE_MAX);
+
+    const struct doc *list = doc_get(parse_json_strictly(&scratch, json), "keys");
+
+    for (int i = 0; i < doc_length(list) && k->n < KEYS_MAX; i++) {
+        const struct doc *jwk = doc_at(list, i);
         struct public_key *key = key_read(jwk, &k->arena);
 
         if (key)
             k->v[k->n++] = (struct jwt_key){.id = arena_copy(&k->arena, member_text(jwk, "kid")), .key = key};
     }
-    json_decref(set);
+    arena_drop(&scratch);
     if (k->n > 0)
         return k;
     jwt_keys_drop(k);
@@ -194,17 +170,15 @@ void jwt_rules_drop(struct jwt_rules *r)
 
 /* ---- A token: header.claims.signature, each in base64 ---- */
 
-static bool has_valid_signature(struct jwt_keys *k, struct slice header_text, struct slice text,
+static bool has_valid_signature(struct jwt_keys *k, const struct doc *header, struct slice text,
                                 struct slice signature)
 {
-    json_t *header = parse_json_strictly(header_text);
     struct slice algorithm = member_text(header, "alg"), id = member_text(header, "kid");
     bool valid = false;
 
     for (int i = 0; i < k->n && algorithm.p && !valid; i++)
         valid = (!id.p || !k->v[i].id.p || slice_eq(id, k->v[i].id)) &&
                 signature_is_valid(k->v[i].key, algorithm, text, signature);
-    json_decref(header);
     if (!valid)
         atomic_store(&k->missed, true);
     return valid;
@@ -224,43 +198,50 @@ static bool list_contains(const char *list, struct slice one)
 }
 
 /* `aud` is one text or a list. */
-static bool has_expected_audience(const struct jwt_rules *r, const json_t *audience)
+static bool has_expected_audience(const struct jwt_rules *r, const struct doc *audience)
 {
-    if (json_is_string(audience))
-        return list_contains(r->audiences, json_string_slice(audience));
-    for (size_t i = 0; i < json_array_size(audience); i++)
-        if (list_contains(r->audiences, json_string_slice(json_array_get(audience, i))))
+    if (doc_is(audience, DOC_STRING))
+        return list_contains(r->audiences, doc_string(audience));
+    for (int i = 0; i < doc_length(audience); i++)
+        if (list_contains(r->audiences, doc_string(doc_at(audience, i))))
             return true;
     return false;
 }
 
-static bool read_time_claim(const json_t *claims, const char *name, int64_t *ms)
+/* Returns the seconds since 1970, or -1 if the claim is no number. */
+static double claim_seconds(const struct doc *claims, const char *name)
 {
-    const json_t *value = json_object_get(claims, name);
-    const double s = json_number_value(value);
+    const struct doc *value = doc_get(claims, name);
 
-    if (!json_is_number(value) || s < 0 || s > 1e12)
+    return doc_is(value, DOC_NUMBER) ? strtod((const char *)value->text.p, NULL) : -1;
+}
+
+static bool read_time_claim(const struct doc *claims, const char *name, int64_t *ms)
+{
+    const double s = claim_seconds(claims, name);
+
+    if (s < 0 || s > 1e12)
         return false;
     *ms = (int64_t)(s * 1000);
     return true;
 }
 
-static const char *claims_error_text(const struct jwt_rules *r, const json_t *claims, int64_t now_ms,
+static const char *claims_error_text(const struct jwt_rules *r, const struct doc *claims, int64_t now_ms,
                                      struct arena *a, struct jwt *out)
 {
-    int64_t issued, not_before;
+    int64_t issued;
 
-    if (!json_is_object(claims))
+    if (!doc_is(claims, DOC_OBJECT))
         return "the token's claims aren't a valid JSON object";
     if (!read_time_claim(claims, "exp", &out->expires_ms) || !read_time_claim(claims, "iat", &issued))
         return "the token doesn't say when it was issued and when it expires";
     if (now_ms - r->skew_ms >= out->expires_ms)
         return "the token has expired";
-    if (read_time_claim(claims, "nbf", &not_before) && now_ms + r->skew_ms < not_before)
+    if ((double)(now_ms + r->skew_ms) < claim_seconds(claims, "nbf") * 1000)
         return "the token isn't valid yet";
     if (!r->any_issuer && (!r->issuer || !slice_eq(member_text(claims, "iss"), SLICE(r->issuer))))
         return "the token is from another issuer";
-    if (!r->any_audience && !has_expected_audience(r, json_object_get(claims, "aud")))
+    if (!r->any_audience && !has_expected_audience(r, doc_get(claims, "aud")))
         return "the token is for another audience";
     out->user = arena_copy(a, member_text(claims, r->user_claim));
     return out->user.len ? NULL : "the token names no user";
@@ -271,7 +252,7 @@ bool jwt_check(const struct jwt_rules *r, struct jwt_keys *fetched, struct slice
 {
     struct jwt_keys *keys = r->keys ? r->keys : fetched;
     struct slice rest = token, header, claims, signature;
-    json_t *parsed_claims;
+    struct arena scratch; /* the caller's arena may live long, and a tree is far larger than its text */
 
     *out = (struct jwt){0};
     *why = "the token isn't a signed JSON Web Token";
@@ -290,11 +271,11 @@ bool jwt_check(const struct jwt_rules *r, struct jwt_keys *fetched, struct slice
     *why = "this node hasn't yet received the keys that verify tokens: try again";
     if (!keys)
         return false;
-    *why = "the token isn't signed by a key that this listener trusts";
-    if (!has_valid_signature(keys, header, token, signature))
-        return false;
-    parsed_claims = parse_json_strictly(claims);
-    *why = claims_error_text(r, parsed_claims, now_ms, a, out);
-    json_decref(parsed_claims);
+    arena_init(&scratch, a->heap, SIZE_MAX);
+    if (has_valid_signature(keys, parse_json_strictly(&scratch, header), token, signature))
+        *why = claims_error_text(r, parse_json_strictly(&scratch, claims), now_ms, a, out);
+    else
+        *why = "the token isn't signed by a key that this listener trusts";
+    arena_drop(&scratch);
     return !*why;
 }

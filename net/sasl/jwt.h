@@ -6,7 +6,7 @@
  *
  * Loop:   any thread; rules and keys never change.
  * Limits: only the header is parsed before the signature has been verified, and it may have JWT_HEADER_MAX bytes. Parsed JSON takes up
- *         to 80 times the memory of its text. Tokens and key sets may be nested JWT_DEPTH_MAX levels deep. */
+ *         to 160 times the memory of its text. Tokens and key sets may be nested JWT_DEPTH_MAX levels deep. */
 #pragma once
 #include "base/crypto/crypto.h"
 #include "base/err.h"

@@ -103,26 +103,26 @@ static struct bytes save_change(const struct sql_catalog *c, const struct sql_ed
     return out;
 }
 
-static json_t *parse_change(struct slice bytes)
+static const struct doc *parse_change(struct arena *a, struct slice bytes)
 {
-    return bytes.len <= RECORD_BYTES_MAX ? json_loadb((const char *)bytes.p, bytes.len, 0, NULL) : NULL;
+    return bytes.len <= RECORD_BYTES_MAX ? doc_parse(a, bytes, NULL, NULL) : NULL;
 }
 
-static int64_t get_number(const json_t *object, const char *name)
+static int64_t get_number(const struct doc *object, const char *name)
 {
-    return json_integer_value(json_object_get(object, name));
+    return doc_int_or_zero(doc_get(object, name));
 }
 
-static const char *copy_text(struct arena *a, const json_t *object, const char *name)
+static const char *copy_text(struct arena *a, const struct doc *object, const char *name)
 {
-    const char *text = json_string_value(json_object_get(object, name));
+    const char *text = doc_str(doc_get(object, name));
 
     return text ? arena_str(a, SLICE(text)) : NULL;
 }
 
-static bool load_edit(struct arena *a, const json_t *saved, struct sql_edit *edit, struct sql_error *e)
+static bool load_edit(struct arena *a, const struct doc *saved, struct sql_edit *edit, struct sql_error *e)
 {
-    const json_t *value = json_object_get(saved, "value");
+    const struct doc *value = doc_get(saved, "value");
     const char *kind = copy_text(a, saved, "kind"), *type = copy_text(a, saved, "value");
 
     *edit = (struct sql_edit){.name = copy_text(a, saved, "name"),
@@ -196,20 +196,20 @@ static bool has_own_state(const struct sql_catalog *c, struct arena *a, const st
 
 enum mode { CHECK_ONLY, APPLY };
 
-static bool load_change(struct sql_catalog *c, struct layer *layer, const json_t *change, enum mode mode,
+static bool load_change(struct sql_catalog *c, struct layer *layer, const struct doc *change, enum mode mode,
                         struct sql_error *e)
 {
-    const json_t *edits = json_object_get(change, "edits");
+    const struct doc *edits = doc_get(change, "edits");
     struct sql_error why = {.message = "it is too large, or its text isn't valid"};
     VECTOR(struct entry *) entries = {0};
     size_t memory = layer->memory;
-    bool ok = get_number(change, "format") == FORMAT && json_is_array(edits);
+    bool ok = get_number(change, "format") == FORMAT && doc_is(edits, DOC_ARRAY);
 
-    for (size_t i = 0; ok && i < json_array_size(edits); i++) {
+    for (int i = 0; ok && i < doc_length(edits); i++) {
         struct entry *entry = *vector_add(c->heap, &entries) = heap_alloc(c->heap, sizeof(*entry));
 
         arena_init(&entry->arena, c->heap, SIZE_MAX);
-        ok = load_edit(&entry->arena, json_array_get(edits, i), &entry->edit, &why);
+        ok = load_edit(&entry->arena, doc_at(edits, i), &entry->edit, &why);
         if (ok && entry->edit.definition && layer == &c->shared)
             ok = has_own_state(c, &entry->arena, entry->edit.definition);
         if (ok && has_value(entry) && (memory += arena_size(&entry->arena)) > MEMORY_MAX)
@@ -364,7 +364,11 @@ static void forget_topic(struct sql_catalog *c)
 /* False: the record is from a new topic. */
 static bool replay(struct sql_catalog *c, const struct sql_record *record)
 {
-    json_t *change = parse_change(record->value);
+    struct arena scratch;
+
+    arena_init(&scratch, c->heap, SIZE_MAX);
+
+    const struct doc *change = parse_change(&scratch, record->value);
     const int64_t id = get_number(change, "id");
     const bool is_same_topic = c->image.version == 0 || record->offset != c->last_offset || id == c->last_id;
     struct sql_error ignored;
@@ -376,7 +380,7 @@ static bool replay(struct sql_catalog *c, const struct sql_record *record)
         c->pending_id = id == c->pending_id ? 0 : c->pending_id;
         c->image.unreadable += !load_change(c, &c->shared, change, APPLY, &ignored);
     }
-    json_decref(change);
+    arena_drop(&scratch);
     return is_same_topic;
 }
 
@@ -490,25 +494,32 @@ static bool append(struct sql_catalog *c, struct slice value, struct sql_error *
 
 enum sql_commit sql_catalog_commit(struct sql_catalog *c, const struct sql_edits *edits, struct sql_error *e)
 {
+    struct arena scratch;
+
+    arena_init(&scratch, c->heap, SIZE_MAX);
     c->pending_id = (int64_t)(sql_cluster_random(c->cluster) >> 12) + 1; /* exact in every reader of JSON */
 
     struct bytes saved = save_change(c, edits);
-    json_t *change = parse_change(bytes_slice(&saved));
+    const struct doc *change = parse_change(&scratch, bytes_slice(&saved));
     const bool ok = load_change(c, &c->shared, change, CHECK_ONLY, e) && ensure_topic(c, e) &&
                     append(c, bytes_slice(&saved), e);
 
-    json_decref(change);
+    arena_drop(&scratch);
     bytes_drop(&saved);
     return !ok ? SQL_COMMIT_FAILED : c->pending_id ? SQL_COMMIT_CONFLICT : SQL_COMMIT_DONE;
 }
 
 bool sql_catalog_commit_privately(struct sql_catalog *c, const struct sql_edits *edits, struct sql_error *e)
 {
+    struct arena scratch;
+
+    arena_init(&scratch, c->heap, SIZE_MAX);
+
     struct bytes saved = save_change(c, edits);
-    json_t *change = parse_change(bytes_slice(&saved));
+    const struct doc *change = parse_change(&scratch, bytes_slice(&saved));
     const bool ok = load_change(c, &c->own, change, APPLY, e);
 
-    json_decref(change);
+    arena_drop(&scratch);
     bytes_drop(&saved);
     build_image(c);
     return ok;

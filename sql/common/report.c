@@ -3,8 +3,7 @@
  *   {"version":1, "id":…, "server":…, "headless":…, "state":…, "time":…, "lag":…, "read":…, "written":…, "skipped":…, "failed":…, "late":…,
  *    "error":…, "errorTime":…, "inputs":[{"topic":…, "position":…}]} */
 #include "sql/common/report.h"
-#include "base/text/json.h"
-#include <jansson.h>
+#include "base/text/json_doc.h"
 
 enum { VERSION = 1, BYTES_MAX = 16 * 1024, QUERIES_MAX = 10000 };
 
@@ -50,23 +49,22 @@ void sql_report_save(struct bytes *out, const struct sql_report *r)
     json_close(&j, '}');
 }
 
-static int64_t get_number(const json_t *object, const char *name)
+static int64_t get_number(const struct doc *object, const char *name)
 {
-    return json_integer_value(json_object_get(object, name));
+    return doc_int_or_zero(doc_get(object, name));
 }
 
-static const char *get_text(struct arena *a, const json_t *object, const char *name)
+static const char *get_text(struct arena *a, const struct doc *object, const char *name)
 {
-    const char *text = json_string_value(json_object_get(object, name));
+    const char *text = doc_str(doc_get(object, name));
 
     return text ? arena_str(a, SLICE(text)) : NULL;
 }
 
-static bool load_report(struct arena *a, struct slice key, struct slice value, int64_t now_ms,
+static bool load_report(struct arena *a, struct slice key, const struct doc *saved, int64_t now_ms,
                         struct sql_report *out)
 {
-    json_t *saved = value.len <= BYTES_MAX ? json_loadb((const char *)value.p, value.len, 0, NULL) : NULL,
-           *input;
+    const struct doc *input;
     const char *state = get_text(a, saved, "state") ?: "";
     const bool is_known = get_number(saved, "version") == VERSION;
 
@@ -74,7 +72,7 @@ static bool load_report(struct arena *a, struct slice key, struct slice value, i
         .state_topic = arena_str(a, key),
         .id = get_text(a, saved, "id"),
         .server = get_text(a, saved, "server"),
-        .is_headless = json_is_true(json_object_get(saved, "headless")),
+        .is_headless = doc_is(doc_get(saved, "headless"), DOC_TRUE),
         .time_ms = get_number(saved, "time"),
         .lag = get_number(saved, "lag"),
         .counts = {get_number(saved, "read"), get_number(saved, "written"), get_number(saved, "skipped"),
@@ -82,10 +80,9 @@ static bool load_report(struct arena *a, struct slice key, struct slice value, i
         .error = get_text(a, saved, "error"),
         .error_ms = get_number(saved, "errorTime"),
     };
-    for (size_t i = 0; (input = json_array_get(json_object_get(saved, "inputs"), i)); i++)
+    for (int i = 0; (input = doc_at(doc_get(saved, "inputs"), i)); i++)
         *vector_add(a, &out->inputs) =
             (struct sql_report_input){get_text(a, input, "topic") ?: "", get_number(input, "position")};
-    json_decref(saved);
     while (out->state < SQL_QUERY_STATES && strcmp(state, sql_query_state_name(out->state)) != 0)
         out->state++;
     if (out->state == SQL_QUERY_RUNNING && out->time_ms < now_ms - SQL_REPORT_STALE_MS)
@@ -128,12 +125,16 @@ struct sql_reports sql_reports_finish(struct map *latest, struct arena *a, int64
 {
     struct sql_reports reports = {0};
     struct sql_report report;
+    struct arena scratch;
 
+    arena_init(&scratch, latest->heap, SIZE_MAX);
     map_each (struct latest, l, latest) {
-        if (load_report(a, l->key, l->value, now_ms, &report))
+        if (load_report(a, l->key, doc_parse(&scratch, l->value, NULL, NULL), now_ms, &report))
             *vector_add(a, &reports) = report;
+        arena_reset(&scratch);
         free_latest(latest->heap, l);
     }
+    arena_drop(&scratch);
     map_drop(latest);
     return reports;
 }

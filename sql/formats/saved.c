@@ -147,23 +147,24 @@ void sql_source_save(struct json *j, const char *name, const struct sql_source *
 
 /* ---- loading ---- */
 
-static bool load_attributes(struct arena *a, const json_t *saved, const struct attribute *table, void *to)
+static bool load_attributes(struct arena *a, const struct doc *saved, const struct attribute *table, void *to)
 {
     for (const struct attribute *t = table; t->name; t++) {
-        const json_t *given = json_object_get(saved, t->name);
-        const int64_t number = json_integer_value(given);
-        union attribute_value v = {.large = number};
+        const struct doc *given = doc_get(saved, t->name);
+        int64_t number = 0;
 
-        if (number < t->min || number > t->max)
+        if (!given && t->min > 0)
             return false;
         if (!given)
             continue;
-        if (json_typeof(given) != (t->kind == TEXT   ? JSON_STRING
-                                   : t->kind == FLAG ? JSON_TRUE
-                                                     : JSON_INTEGER))
+        if (t->kind == NUMBER ? !doc_int(given, t->min, t->max, &number)
+                              : given->kind != (t->kind == TEXT ? DOC_STRING : DOC_TRUE))
             return false;
+
+        union attribute_value v = {.large = number};
+
         if (t->kind == TEXT)
-            v.text = arena_str(a, SLICE(json_string_value(given)));
+            v.text = arena_str(a, given->text);
         else if (t->kind == FLAG)
             v.flag = true;
         else if (t->size == sizeof(v.small))
@@ -175,12 +176,12 @@ static bool load_attributes(struct arena *a, const json_t *saved, const struct a
     return true;
 }
 
-static bool load_field(struct arena *a, const json_t *saved, int depth, struct sql_field *out);
+static bool load_field(struct arena *a, const struct doc *saved, int depth, struct sql_field *out);
 
-static const struct sql_type *load_type(struct arena *a, const json_t *saved, int depth)
+static const struct sql_type *load_type(struct arena *a, const struct doc *saved, int depth)
 {
-    const char *name = json_string_value(json_object_get(saved, "type")) ?: "";
-    const json_t *fields = json_object_get(saved, "fields");
+    const char *name = doc_str(doc_get(saved, "type")) ?: "";
+    const struct doc *fields = doc_get(saved, "fields");
     struct sql_type t = {0};
 
     while (t.kind < SQL_KINDS && strcmp(name, sql_kind_name(t.kind)) != 0)
@@ -193,18 +194,18 @@ static const struct sql_type *load_type(struct arena *a, const json_t *saved, in
                    ? sql_type_decimal(a, t.precision, t.scale)
                    : NULL;
     case SQL_STRING:
-        return json_is_true(json_object_get(saved, "holds_times")) ? sql_type_string_of_times()
-                                                                   : sql_type_of(SQL_STRING);
+        return doc_is(doc_get(saved, "holds_times"), DOC_TRUE) ? sql_type_string_of_times()
+                                                               : sql_type_of(SQL_STRING);
     case SQL_ARRAY:
-        t.element = load_type(a, json_object_get(saved, "element"), depth + 1);
+        t.element = load_type(a, doc_get(saved, "element"), depth + 1);
         return t.element ? sql_type_array(a, t.element) : NULL;
     case SQL_MAP:
-        t.key = load_type(a, json_object_get(saved, "key"), depth + 1);
-        t.element = load_type(a, json_object_get(saved, "element"), depth + 1);
+        t.key = load_type(a, doc_get(saved, "key"), depth + 1);
+        t.element = load_type(a, doc_get(saved, "element"), depth + 1);
         return t.key && t.element ? sql_type_map(a, t.key, t.element) : NULL;
     case SQL_STRUCT:
-        for (size_t i = 0; i < json_array_size(fields); i++)
-            if (!load_field(a, json_array_get(fields, i), depth + 1, vector_add(a, &t.fields)))
+        for (int i = 0; i < doc_length(fields); i++)
+            if (!load_field(a, doc_at(fields, i), depth + 1, vector_add(a, &t.fields)))
                 return NULL;
         return sql_type_struct(a, t.fields);
     default:
@@ -212,40 +213,39 @@ static const struct sql_type *load_type(struct arena *a, const json_t *saved, in
     }
 }
 
-static bool load_field(struct arena *a, const json_t *saved, int depth, struct sql_field *out)
+static bool load_field(struct arena *a, const struct doc *saved, int depth, struct sql_field *out)
 {
     out->type = load_type(a, saved, depth);
     return out->type && load_attributes(a, saved, field_attributes, out) && out->name;
 }
 
-static bool load_serde(struct arena *a, const json_t *saved, struct sql_serde *out)
+static bool load_serde(struct arena *a, const struct doc *saved, struct sql_serde *out)
 {
-    return sql_serde_by_name(json_string_value(json_object_get(saved, "format")) ?: "", &out->kind) &&
+    return sql_serde_by_name(doc_str(doc_get(saved, "format")) ?: "", &out->kind) &&
            load_attributes(a, saved, serde_attributes, out);
 }
 
-static bool load_source(struct arena *a, const json_t *saved, struct sql_source *s)
+static bool load_source(struct arena *a, const struct doc *saved, struct sql_source *s)
 {
-    const json_t *columns = json_object_get(saved, "columns");
+    const struct doc *columns = doc_get(saved, "columns");
 
-    for (size_t i = 0; i < json_array_size(columns); i++) {
+    for (int i = 0; i < doc_length(columns); i++) {
         struct sql_column *c = vector_add(a, &s->columns);
 
-        if (!load_field(a, json_array_get(columns, i), 0, &c->field) ||
-            !load_attributes(a, json_array_get(columns, i), column_attributes, c))
+        if (!load_field(a, doc_at(columns, i), 0, &c->field) ||
+            !load_attributes(a, doc_at(columns, i), column_attributes, c))
             return false;
     }
     return load_attributes(a, saved, source_attributes, s) && s->name && s->topic &&
-           (!s->window.kind || s->window.size_ms > 0) &&
-           load_serde(a, json_object_get(saved, "key"), &s->key) &&
-           load_serde(a, json_object_get(saved, "value"), &s->value);
+           (!s->window.kind || s->window.size_ms > 0) && load_serde(a, doc_get(saved, "key"), &s->key) &&
+           load_serde(a, doc_get(saved, "value"), &s->value);
 }
 
-struct sql_source *sql_source_load(struct arena *a, const json_t *saved, struct sql_error *e)
+struct sql_source *sql_source_load(struct arena *a, const struct doc *saved, struct sql_error *e)
 {
     struct sql_source *s = arena_alloc(a, sizeof(*s));
 
-    if (json_integer_value(json_object_get(saved, "version")) == VERSION && load_source(a, saved, s))
+    if (doc_int_or_zero(doc_get(saved, "version")) == VERSION && load_source(a, saved, s))
         return sql_source_check(a, s, e) ? s : NULL;
     sql_fail(e, "a stored stream or table is damaged, or a newer release of weir has written it");
     return NULL;

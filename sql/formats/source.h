@@ -2,10 +2,9 @@
  *
  * Memory: a source lies in an arena, with all that it points to. It never changes once it is complete. */
 #pragma once
-#include "base/text/json.h"
+#include "base/text/json_doc.h"
 #include "sql/common/cluster.h"
 #include "sql/expression/expression.h"
-#include <jansson.h>
 
 struct sql_serde {
     enum sql_serde_kind {
@@ -114,4 +113,4 @@ void sql_source_add_to_scope(const struct sql_source *source, const char *qualif
 struct sql_source *sql_source_copy(struct arena *a, const struct sql_source *source);
 /* The stored form. Loading checks it as hostile input. */
 void sql_source_save(struct json *j, const char *name, const struct sql_source *source);
-struct sql_source *sql_source_load(struct arena *a, const json_t *saved, struct sql_error *e);
+struct sql_source *sql_source_load(struct arena *a, const struct doc *saved, struct sql_error *e);

@@ -228,26 +228,27 @@ static bool fail_damaged(struct sql_error *e)
     return sql_fail(e, "the stored query is damaged");
 }
 
-static bool load_properties(struct arena *a, json_t *saved, struct properties *out, struct sql_error *e)
+static bool load_properties(struct arena *a, const struct doc *saved, struct properties *out,
+                            struct sql_error *e)
 {
-    for (void *it = json_object_iter(saved); it; it = json_object_iter_next(saved, it)) {
-        const char *value = copy_text(a, json_string_value(json_object_iter_value(it)));
+    for (int i = 0; doc_is(saved, DOC_OBJECT) && i < saved->n; i++) {
+        const char *value = copy_text(a, doc_str(&saved->v[i]));
 
         if (!value)
             return fail_damaged(e);
-        *vector_add(a, out) =
-            (struct property){.name = copy_text(a, json_object_iter_key(it)), .value = value};
+        *vector_add(a, out) = (struct property){.name = arena_str(a, saved->v[i].name), .value = value};
     }
     return true;
 }
 
-static bool load_lists(struct arena *a, const json_t *saved, struct sql_definition *d, struct sql_error *e)
+static bool load_lists(struct arena *a, const struct doc *saved, struct sql_definition *d,
+                       struct sql_error *e)
 {
     struct properties types = {0};
-    json_t *item;
+    const struct doc *item;
 
-    if (!load_properties(a, json_object_get(saved, "types"), &types, e) ||
-        !load_properties(a, json_object_get(saved, "settings"), &d->settings, e))
+    if (!load_properties(a, doc_get(saved, "types"), &types, e) ||
+        !load_properties(a, doc_get(saved, "settings"), &d->settings, e))
         return false;
     for (int i = 0; i < types.n; i++) {
         const struct sql_type *type = sql_parse_type(a, SLICE(types.v[i].value), e);
@@ -256,31 +257,30 @@ static bool load_lists(struct arena *a, const json_t *saved, struct sql_definiti
             return fail_damaged(e);
         *vector_add(a, &d->types) = (struct sql_field){.name = types.v[i].name, .type = type};
     }
-    for (size_t i = 0; (item = json_array_get(json_object_get(saved, "inputs"), i)); i++)
+    for (int i = 0; (item = doc_at(doc_get(saved, "inputs"), i)); i++)
         if (!(*vector_add(a, &d->inputs) = sql_source_load(a, item, e)))
             return false;
-    for (size_t i = 0; (item = json_array_get(json_object_get(saved, "starts"), i)); i++) {
-        int input, partition;
-        json_int_t offset;
+    for (int i = 0; (item = doc_at(doc_get(saved, "starts"), i)); i++) {
+        int64_t input, partition, offset;
 
-        if (json_unpack(item, "[iiI]", &input, &partition, &offset) != 0 || input < 0 ||
-            input >= d->inputs.n || partition < 0 || offset < 0)
+        if (doc_length(item) != 3 || !doc_int(&item->v[0], 0, INT32_MAX, &input) || input >= d->inputs.n ||
+            !doc_int(&item->v[1], 0, INT32_MAX, &partition) || !doc_int(&item->v[2], 0, INT64_MAX, &offset))
             return fail_damaged(e);
-        *vector_add(a, &d->starts) = (struct sql_start){input, {partition, offset}};
+        *vector_add(a, &d->starts) = (struct sql_start){(int)input, {(int32_t)partition, offset}};
     }
     return d->inputs.n > 0 || fail_damaged(e);
 }
 
-struct sql_definition *sql_definition_load(struct arena *a, const json_t *saved, struct sql_error *e)
+struct sql_definition *sql_definition_load(struct arena *a, const struct doc *saved, struct sql_error *e)
 {
     struct sql_definition *d = arena_alloc(a, sizeof(*d));
-    const json_int_t version = json_integer_value(json_object_get(saved, "version"));
+    const int64_t version = doc_int_or_zero(doc_get(saved, "version"));
 
-    d->id = copy_text(a, json_string_value(json_object_get(saved, "id")));
-    d->state_topic = copy_text(a, json_string_value(json_object_get(saved, "stateTopic")));
-    d->text = copy_text(a, json_string_value(json_object_get(saved, "text")));
-    d->creator = copy_text(a, json_string_value(json_object_get(saved, "creator")));
-    d->creator_host = copy_text(a, json_string_value(json_object_get(saved, "creatorHost")));
+    d->id = copy_text(a, doc_str(doc_get(saved, "id")));
+    d->state_topic = copy_text(a, doc_str(doc_get(saved, "stateTopic")));
+    d->text = copy_text(a, doc_str(doc_get(saved, "text")));
+    d->creator = copy_text(a, doc_str(doc_get(saved, "creator")));
+    d->creator_host = copy_text(a, doc_str(doc_get(saved, "creatorHost")));
     /* The state's topic names a file, and is deleted with the query. */
     if (version > VERSION)
         sql_fail(e, "a newer version of weir has stored this query; use that version");
@@ -288,7 +288,7 @@ struct sql_definition *sql_definition_load(struct arena *a, const json_t *saved,
              !topic_name_ok(SLICE(d->state_topic)) ||
              !slice_starts_with(SLICE(d->state_topic), SQL_INTERNAL_PREFIX))
         fail_damaged(e);
-    else if ((d->sink = sql_source_load(a, json_object_get(saved, "sink"), e)) && load_lists(a, saved, d, e))
+    else if ((d->sink = sql_source_load(a, doc_get(saved, "sink"), e)) && load_lists(a, saved, d, e))
         return d;
     return NULL;
 }

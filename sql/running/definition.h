@@ -37,4 +37,4 @@ bool sql_definition_find_starts(struct sql_cluster *c, struct arena *a, struct s
 struct sql_definition *sql_definition_copy(struct arena *a, const struct sql_definition *d);
 /* The stored form. Loading checks it as hostile input. */
 void sql_definition_save(struct json *j, const char *name, const struct sql_definition *d);
-struct sql_definition *sql_definition_load(struct arena *a, const json_t *saved, struct sql_error *e);
+struct sql_definition *sql_definition_load(struct arena *a, const struct doc *saved, struct sql_error *e);

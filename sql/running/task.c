@@ -175,10 +175,13 @@ static const char *advise_restart(const struct sql_definition *d)
 
 static const struct sql_definition *parse_definition(struct arena *a, const char *text, struct sql_error *e)
 {
-    json_t *saved = json_loads(text, 0, NULL);
-    const struct sql_definition *d = sql_definition_load(a, saved, e);
+    struct arena scratch;
 
-    json_decref(saved);
+    arena_init(&scratch, a->heap, SIZE_MAX);
+
+    const struct sql_definition *d = sql_definition_load(a, doc_parse(&scratch, SLICE(text), NULL, NULL), e);
+
+    arena_drop(&scratch);
     return d;
 }
 

@@ -274,12 +274,11 @@ void sql_rest_query_stream(struct sql_job *job)
 
 void sql_rest_close_query(struct sql_job *job)
 {
-    json_t *body = json_loadb((const char *)job->body.p ?: "", job->body.len, 0, NULL);
-    const char *id = json_string_value(json_object_get(body, "queryId"));
+    const struct doc *body = doc_parse(&job->arena, job->body, NULL, NULL);
+    const char *id = doc_str(doc_get(body, "queryId"));
 
     if (!id || !sql_job_close_query(job, id))
         sql_rest_fail(
             job, (struct sql_rest_error){SQL_REST_BAD_REQUEST,
                                          .message = "queryId names no push query of yours on this server"});
-    json_decref(body);
 }

@@ -1,9 +1,9 @@
 /* The client's end of remote.h. It checks each line, so that no server can break the order or the types that an output relies on. */
 #include "base/crypto/crypto.h"
+#include "base/text/json_doc.h"
 #include "base/text/utf8.h"
 #include "sql/server/remote.h"
 #include "sql/syntax/parse.h"
-#include <jansson.h>
 
 enum { SILENCE_MS = 120000, LINE_MAX_BYTES = 8 * SQL_VALUE_BYTES_MAX };
 
@@ -19,42 +19,42 @@ struct receiver {
     size_t searched; /* bytes of the body that have no line break */
 };
 
-static bool begin_result(struct receiver *r, json_t *line)
+static bool begin_result(struct receiver *r, const struct doc *line)
 {
-    const json_t *list = json_object_get(line, "begin");
-    const size_t n = json_array_size(list);
-    struct sql_result_column *columns = arena_alloc(&r->result_arena, n * sizeof(*columns));
+    const struct doc *list = doc_get(line, "begin");
+    const int n = doc_length(list);
+    struct sql_result_column *columns = arena_alloc(&r->result_arena, (size_t)n * sizeof(*columns));
 
-    for (size_t i = 0; i < n; i++) {
-        const char *name, *type;
-        int is_time, is_key;
+    for (int i = 0; i < n; i++) {
+        const struct doc *column = &list->v[i];
+        const struct slice name = doc_string(doc_at(column, 0)), type = doc_string(doc_at(column, 1));
 
-        if (json_unpack(json_array_get(list, i), "[ssbb]", &name, &type, &is_time, &is_key) != 0)
+        if (doc_length(column) != 4 || !name.p || !type.p)
             return false;
-        columns[i] = (struct sql_result_column){arena_str(&r->result_arena, SLICE(name)),
-                                                sql_parse_type(&r->result_arena, SLICE(type), r->error),
-                                                is_time, is_key};
+        columns[i] = (struct sql_result_column){
+            arena_str(&r->result_arena, name), sql_parse_type(&r->result_arena, type, r->error),
+            doc_is(&column->v[2], DOC_TRUE), doc_is(&column->v[3], DOC_TRUE)};
         if (!columns[i].type)
             return false;
     }
     if (n == 0 || r->result.columns)
         return false;
     r->result = (struct sql_result){.columns = columns,
-                                    .n_columns = (int)n,
-                                    .is_continuous = json_is_true(json_object_get(line, "isContinuous")),
-                                    .is_table = json_is_true(json_object_get(line, "isTable"))};
+                                    .n_columns = n,
+                                    .is_continuous = doc_is(doc_get(line, "isContinuous"), DOC_TRUE),
+                                    .is_table = doc_is(doc_get(line, "isTable"), DOC_TRUE)};
     r->output->begin(r->output, &r->result);
     return true;
 }
 
-static struct slice read_base64(struct arena *a, const json_t *line, const char *name)
+static struct slice read_base64(struct arena *a, const struct doc *line, const char *name)
 {
-    const char *text = json_string_value(json_object_get(line, name));
+    const char *text = doc_str(doc_get(line, name));
 
     return text ? base64_read(a, SLICE(text)) : SLICE_NULL;
 }
 
-static bool add_row(struct receiver *r, json_t *line)
+static bool add_row(struct receiver *r, const struct doc *line)
 {
     struct arena *a = &r->row_arena;
     struct sql_value *values = arena_alloc(a, (size_t)r->result.n_columns * sizeof(*values));
@@ -66,8 +66,7 @@ static bool add_row(struct receiver *r, json_t *line)
         if (!sql_value_unpack(a, &rest, r->result.columns[i].type, &values[i]))
             return false;
     r->output->row(r->output, &(struct sql_row){values, read_base64(a, line, "group"),
-                                                json_is_true(json_object_get(line, "isDeleted"))});
-    arena_reset(a);
+                                                doc_is(doc_get(line, "isDeleted"), DOC_TRUE)});
     return true;
 }
 
@@ -79,41 +78,41 @@ static void end_result(struct receiver *r)
     arena_reset(&r->result_arena);
 }
 
-static void read_error(struct receiver *r, json_t *line, const char *message)
+static void read_error(struct receiver *r, const struct doc *line, const char *message)
 {
-    json_int_t start, length;
+    int64_t start, length;
 
     r->state = FAILED;
     sql_fail(r->error, "%s", message);
-    r->error->retriable = json_is_true(json_object_get(line, "isRetriable"));
-    if (json_unpack(line, "{sI sI}", "start", &start, "length", &length) == 0 &&
-        (size_t)start <= r->text.len && (size_t)length <= r->text.len - (size_t)start)
+    r->error->retriable = doc_is(doc_get(line, "isRetriable"), DOC_TRUE);
+    if (doc_int(doc_get(line, "start"), 0, (int64_t)r->text.len, &start) &&
+        doc_int(doc_get(line, "length"), 0, (int64_t)r->text.len - start, &length))
         r->error->place = slice_of(r->text.p + start, (size_t)length);
 }
 
-static bool read_line(struct receiver *r, json_t *line)
+static bool read_line(struct receiver *r, const struct doc *line)
 {
+    const struct doc *progress = doc_get(line, "progress");
     const char *text;
-    json_int_t records, total;
 
-    if (json_object_get(line, "row"))
+    if (doc_get(line, "row"))
         return add_row(r, line);
-    if (json_object_get(line, "begin"))
+    if (doc_get(line, "begin"))
         return begin_result(r, line);
-    if (json_object_get(line, "end"))
+    if (doc_get(line, "end"))
         end_result(r);
-    else if (json_object_get(line, "done"))
+    else if (doc_get(line, "done"))
         r->state = DONE;
-    else if (json_unpack(line, "{s[II]}", "progress", &records, &total) == 0)
-        r->output->progress(r->output, &(struct sql_progress){records, total});
-    else if (json_unpack(line, "{ss}", "notice", &text) == 0)
+    else if (doc_length(progress) == 2)
+        r->output->progress(r->output, &(struct sql_progress){doc_int_or_zero(&progress->v[0]),
+                                                              doc_int_or_zero(&progress->v[1])});
+    else if ((text = doc_str(doc_get(line, "notice"))))
         r->output->notice(r->output, text);
-    else if (json_unpack(line, "{ss}", "keep", &text) == 0)
+    else if ((text = doc_str(doc_get(line, "keep"))))
         bytes_printf(&r->remote->kept, "%s;", text);
-    else if (json_unpack(line, "{ss}", "error", &text) == 0 ||
-             json_unpack(line, "{ss}", "message", &text) == 0)
+    else if ((text = doc_str(doc_get(line, "error"))) || (text = doc_str(doc_get(line, "message"))))
         read_error(r, line, text);
-    return json_is_object(line);
+    return doc_is(line, DOC_OBJECT);
 }
 
 static void consume_lines(struct http_call *call, struct bytes *body)
@@ -124,11 +123,11 @@ static void consume_lines(struct http_call *call, struct bytes *body)
     for (size_t at = r->searched; at < body->len && r->state == RUNNING; at++) {
         if (body->p[at] != '\n')
             continue;
-        json_t *line = json_loadb((const char *)body->p + start, at - start, 0, NULL);
+        const struct doc *line = doc_parse(&r->row_arena, slice_of(body->p + start, at - start), NULL, NULL);
 
         if (!read_line(r, line))
             read_error(r, NULL, "the response isn't that of `weir sql server`; check the URL of --server");
-        json_decref(line);
+        arena_reset(&r->row_arena);
         start = at + 1;
     }
     if (start > 0)

@@ -2,6 +2,7 @@
 #include "sql/server/rest.h"
 #include "base/text/text.h"
 #include <inttypes.h>
+#include <stdlib.h>
 
 /* ---- errors ---- */
 
@@ -62,27 +63,25 @@ bool sql_rest_fail(struct sql_job *job, struct sql_rest_error error)
 
 /* ---- arguments ---- */
 
-static const char *scalar_text(struct arena *a, const json_t *value)
+/* NULL: it is null, an array or an object. A number with a fraction or an exponent is printed as Java prints a double. */
+static const char *scalar_text(struct arena *a, const struct doc *value)
 {
-    if (json_is_integer(value))
-        return arena_printf(a, "%lld", json_integer_value(value));
-    if (json_is_real(value))
-        return text_of_double(a, json_real_value(value));
-    if (json_is_boolean(value))
-        return json_is_true(value) ? "true" : "false";
-    return json_string_value(value);
+    const char *text = (const char *)value->text.p;
+
+    if (value->kind == DOC_NUMBER && strpbrk(text, ".eE"))
+        return text_of_double(a, strtod(text, NULL));
+    return value->kind == DOC_TRUE ? "true" : value->kind == DOC_FALSE ? "false" : text;
 }
 
-static bool apply_map(struct sql_job *job, const json_t *body, const char *member,
+static bool apply_map(struct sql_job *job, const struct doc *body, const char *member,
                       typeof(sql_engine_set) *set, struct sql_error *e)
 {
-    json_t *map = json_object_get(body, member);
+    const struct doc *map = doc_get(body, member);
 
-    if (map && !json_is_null(map) && !json_is_object(map))
+    if (map && !doc_is(map, DOC_NULL) && !doc_is(map, DOC_OBJECT))
         return sql_fail(e, "%s must be an object", member);
-    for (void *it = json_object_iter(map); it; it = json_object_iter_next(map, it)) {
-        const char *name = json_object_iter_key(it),
-                   *value = scalar_text(&job->arena, json_object_iter_value(it));
+    for (int i = 0; map && i < map->n; i++) {
+        const char *name = (const char *)map->v[i].name.p, *value = scalar_text(&job->arena, &map->v[i]);
 
         if (!value)
             return sql_fail(e, "%s in %s must be a string, a number or a boolean", name, member);
@@ -113,20 +112,24 @@ static bool catch_up(struct sql_job *job, int64_t version)
 /* The older and the newer endpoints name their arguments differently, and their documents mix the names up. So both count everywhere. */
 bool sql_rest_read_arguments(struct sql_job *job, struct sql_rest_arguments *out)
 {
-    json_error_t why;
-    json_t *body = json_loadb((const char *)job->body.p ?: "", job->body.len, 0, &why);
-    const char *text = json_string_value(json_object_get(body, "ksql") ?: json_object_get(body, "sql"));
-    const int64_t version = json_integer_value(json_object_get(body, "commandSequenceNumber"));
+    struct doc_outcome outcome;
+    struct arena scratch; /* a push query keeps the job's arena, and a tree is far larger than its text */
+
+    arena_init(&scratch, job->arena.heap, SIZE_MAX);
+
+    const struct doc *body = doc_parse(&scratch, job->body, NULL, &outcome);
+    const char *text = doc_str(doc_get(body, "ksql") ?: doc_get(body, "sql"));
+    const int64_t version = doc_int_or_zero(doc_get(body, "commandSequenceNumber"));
     struct sql_error e;
-    const bool ok = (body || sql_fail(&e, "the body isn't JSON: %s", why.text)) &&
+    const bool ok = (body || sql_fail(&e, "the body isn't JSON: %s", outcome.why)) &&
                     (text || sql_fail(&e, "the body must have the statements in \"ksql\" or \"sql\"")) &&
                     apply_map(job, body, "streamsProperties", sql_engine_set, &e) &&
                     apply_map(job, body, "properties", sql_engine_set, &e) &&
                     apply_map(job, body, "sessionVariables", sql_engine_define, &e);
 
     out->text = arena_copy(&job->arena, SLICE(text ?: ""));
-    out->kept = arena_copy(&job->arena, SLICE(json_string_value(json_object_get(body, "kept")) ?: ""));
-    out->read_only = json_is_true(json_object_get(body, "readOnly"));
-    json_decref(body);
+    out->kept = arena_copy(&job->arena, SLICE(doc_str(doc_get(body, "kept")) ?: ""));
+    out->read_only = doc_is(doc_get(body, "readOnly"), DOC_TRUE);
+    arena_drop(&scratch);
     return ok ? catch_up(job, version) : sql_rest_fail(job, sql_rest_describe_error(job, &e, SLICE_NULL));
 }

@@ -120,7 +120,7 @@ static void add_schema(struct test_random *r, struct slice line, struct bytes *o
     bytes_add(out, "\n", 1);
 }
 
-/* jansson isn't instrumented, so most mutations keep the JSON valid. */
+/* Most mutations keep the JSON valid, so that they get past the parser. */
 size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t len, size_t max, unsigned seed)
 {
     struct slice rest = slice_of(data, len), lines[2];

@@ -75,7 +75,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
     return 0;
 }
 
-/* jansson isn't instrumented, so the fuzzer needs examples. The record has the members of all types. */
+/* The fuzzer would hardly find valid records without examples. The record has the members of all types. */
 static void add_example_record(struct bytes *out, uint64_t bits)
 {
     static const char *const types[] = {"SCHEMA",        "SCHEMA", "SCHEMA", "DELETE_SUBJECT",

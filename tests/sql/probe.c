@@ -16,19 +16,19 @@ struct probe {
     struct arena scratch, definitions;
     VECTOR(struct sql_task *) tasks;
     struct sql_result result;
-    const json_t *request;
+    const struct doc *request;
     struct json response; /* an array of events, each an array that begins with its name */
     struct sql_error error;
 };
 
 static const char *text(const struct probe *p, const char *name)
 {
-    return json_string_value(json_object_get(p->request, name));
+    return doc_str(doc_get(p->request, name));
 }
 
 static int64_t number(const struct probe *p, const char *name)
 {
-    return json_integer_value(json_object_get(p->request, name));
+    return doc_int_or_zero(doc_get(p->request, name));
 }
 
 static struct slice from_hex(struct probe *p, const char *hex)
@@ -112,17 +112,17 @@ static bool create_topic(struct probe *p)
 
 static bool append(struct probe *p)
 {
-    const json_t *given = json_object_get(p->request, "headers");
+    const struct doc *given = doc_get(p->request, "headers");
     struct sql_record record = {.partition = (int32_t)number(p, "partition"),
                                 .timestamp = number(p, "timestamp"),
                                 .key = from_hex(p, text(p, "key")),
                                 .value = from_hex(p, text(p, "value")),
-                                .n_headers = (int)json_array_size(given) / 2};
+                                .n_headers = doc_length(given) / 2};
     struct sql_header *headers = arena_alloc(&p->scratch, sizeof(*headers) * (size_t)record.n_headers);
 
     for (int i = 0; i < record.n_headers; i++) {
-        headers[i].name = from_hex(p, json_string_value(json_array_get(given, 2 * i)));
-        headers[i].value = from_hex(p, json_string_value(json_array_get(given, 2 * i + 1)));
+        headers[i].name = from_hex(p, doc_str(doc_at(given, 2 * i)));
+        headers[i].value = from_hex(p, doc_str(doc_at(given, 2 * i + 1)));
     }
     record.headers = headers;
     memory_append_record(p->cluster, text(p, "topic"), &record);
@@ -284,9 +284,7 @@ int main(int argc, char **argv)
     p.runner = (struct sql_runner){
         .heap = heap, .cluster = p.cluster, .output = &p.output, .service_id = SQL_DEFAULT_SERVICE_ID};
     for (size_t capacity = 0; getline(&line, &capacity, stdin) > 0; out.len = 0) {
-        json_t *request = json_loads(line, 0, NULL);
-
-        p.request = request;
+        p.request = doc_parse(&p.scratch, SLICE(line), NULL, NULL);
         p.response = (struct json){.out = &out};
         p.cluster->interrupted = false;
         p.cluster->idle_waits = 0;
@@ -296,7 +294,6 @@ int main(int argc, char **argv)
                 add_text_event(&p, "error", p.error.message);
         printf("%.*s]\n", (int)out.len, out.p);
         fflush(stdout);
-        json_decref(request);
         arena_reset(&p.scratch);
     }
     free(line);

@@ -39,7 +39,7 @@ SEAMS = [(r"uv\.h|uv/.*", r"base/linux/io_uv\w*\.[ch]"),
          (r"raft\.h|raft/.*", r"quorum/.*"),
          (r"zstd\w*\.h|lz4\w*\.h|snappy\S*\.h|zlib\.h|xxhash\.h|isa-l\.h|isa-l/.*|igzip\w*\.h|crc\.h", r"base/compression/codec\w*\.c"),
          (r"pcre2\.h", r"base/text/regex\.c"),
-         (r"jansson\.h", r"net/sasl/jwt\.c|schema/document\.c|sql/.*|tools/.*"),
+         (r"base/text/json_tokens\.h", r"base/text/json_(doc|scan)\.c|sql/formats/json\.c"),
          (r"llhttp\.h|http_parser\.h", r"net/http/reader\.c"),
          (r"protobuf-c/.*", r"proto/protobuf\.h"),
          (r"quorum\.pb-c\.h", r"quorum/message_kinds\.h"),
@@ -71,7 +71,6 @@ ALLOWED_AT = [(r"base/mem", r"malloc|calloc|realloc|free|aligned_alloc|posix_mem
               (r"base/crypto/crypto\w*", r"(EVP|PKCS5|BN|OSSL|ECDSA|ERR|CRYPTO|X509|X509V3|BIO|PEM|ASN1|OPENSSL_sk)_\w+|HMAC|i2d_\w+"),
               (r"net/tls\w*", r"(SSL|TLS|BIO|X509|EVP|ERR|PEM|PKCS\d+|ASN1|OBJ|OPENSSL|X509V3|CRYPTO)_\w+|[id]2[id]_\w+|"
                                      r"(a2i|OSSL|X509at|PBE2?PARAM|PBKDF2PARAM)_\w+"),
-              (r"net/sasl/jwt|schema/document", r"json_(loadb|delete|(integer|object|array|string|number)_\w+)"),
               (r"net/http/reader", r"llhttp_\w+|http_(parser_\w+|method_str|should_keep_alive)"),
               (r"quorum/\w+", r"raft_\w+")]
 # base/linux/io_uv* may do everything, but for what libuv would do behind our back.

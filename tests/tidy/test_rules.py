@@ -77,6 +77,7 @@ CASES = [
     (rules.check_seams, {"broker/a.c": "#include <raft.h>\n"}, ["raft.h"]),
     (rules.check_seams, {"broker/api/a.c": "#include <openssl/ssl.h>\n"}, ["openssl/ssl.h"]),
     (rules.check_seams, {"tools/a.c": "#include <librdkafka/rdkafka.h>\n"}, ["librdkafka"]),
+    (rules.check_seams, {"schema/a.c": '#include "base/text/json_tokens.h"\n'}, ["json_tokens.h"]),
     (rules.check_seams, {"log/a.c": "#include <pthread.h>\n"}, ["pthread.h"]),
     (rules.check_seams, {"base/linux/io_uv_x.c": "#include <uv.h>\n", "base/compression/codec.c": "#include <zstd.h>\n",
                          "net/tls.c": "#include <openssl/ssl.h>\n", "tests/a.c": "#include <pthread.h>\n"}, []),

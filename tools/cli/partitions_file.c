@@ -1,14 +1,14 @@
 #include "tools/cli/partitions_file.h"
-#include <jansson.h>
+#include "base/text/json_doc.h"
 
-static void parse_partition_entry(struct tool *t, const char *path, json_t *row, bool with_offset,
+static void parse_partition_entry(struct tool *t, const char *path, const struct doc *row, bool with_offset,
                                   struct named_partitions *out)
 {
-    const char *topic;
-    json_int_t partition, offset = -1;
+    const char *topic = doc_str(doc_get(row, "topic"));
+    int64_t partition, offset = -1;
 
-    if (json_unpack(row, "{s:s, s:I}", "topic", &topic, "partition", &partition) ||
-        (with_offset && json_unpack(row, "{s:I}", "offset", &offset))) {
+    if (!topic || !doc_int(doc_get(row, "partition"), INT32_MIN, INT32_MAX, &partition) ||
+        (with_offset && !doc_int(doc_get(row, "offset"), INT64_MIN, INT64_MAX, &offset))) {
         tool_fail(t, "%s: each entry of \"partitions\" needs a topic%s", path,
                   with_offset ? ", a partition and an offset" : " and a partition");
         return;
@@ -18,30 +18,28 @@ static void parse_partition_entry(struct tool *t, const char *path, json_t *row,
             tool_fail(t, "%s names %s-%d twice", path, topic, (int)partition);
             return;
         }
-    out->v[out->n++] = (struct named_partition){
-        .topic = arena_copy(&t->arena, SLICE(topic)), .partition = (int32_t)partition, .offset = offset};
+    out->v[out->n++] =
+        (struct named_partition){.topic = SLICE(topic), .partition = (int32_t)partition, .offset = offset};
 }
 
 static void parse_partitions_json(struct tool *t, const char *path, struct slice text, bool with_offset,
                                   struct named_partitions *out)
 {
-    json_error_t fault;
-    json_t *root = json_loadb((const char *)text.p, text.len, 0, &fault), *list, *version;
+    struct doc_outcome outcome;
+    const struct doc *root = doc_parse(&t->arena, text, NULL, &outcome);
+    const struct doc *list = doc_get(root, "partitions"), *version = doc_get(root, "version");
 
     if (!root) {
-        tool_fail(t, "%s:%d: invalid JSON: %s", path, fault.line, fault.text);
+        tool_fail(t, "%s:%d: invalid JSON: %s", path, outcome.line, outcome.why);
         return;
     }
-    list = json_object_get(root, "partitions");
-    version = json_object_get(root, "version");
-    if (version && json_integer_value(version) != 1)
+    if (version && doc_int_or_zero(version) != 1)
         tool_fail(t, "%s: \"version\" must be 1", path);
-    else if (!json_is_array(list))
+    else if (!doc_is(list, DOC_ARRAY))
         tool_fail(t, "%s: there is no list \"partitions\"", path);
-    out->v = arena_alloc(&t->arena, (json_array_size(list) + 1) * sizeof(*out->v));
-    for (size_t i = 0; !t->ended && i < json_array_size(list); i++)
-        parse_partition_entry(t, path, json_array_get(list, i), with_offset, out);
-    json_decref(root);
+    out->v = arena_alloc(&t->arena, (size_t)doc_length(list) * sizeof(*out->v));
+    for (int i = 0; !t->ended && i < doc_length(list); i++)
+        parse_partition_entry(t, path, doc_at(list, i), with_offset, out);
 }
 
 bool partitions_file_read(struct tool *t, const char *path, bool with_offset, struct named_partitions *out)

@@ -1,60 +1,60 @@
 #include "tools/reassign/assignment_text.h"
+#include "base/text/json_doc.h"
 #include "tools/cli/table.h"
-#include <jansson.h>
 #include <stdlib.h>
 
 /* ---- reading ---- */
 
-static const char *replicas_parse(struct arena *a, struct assignment *p, json_t *replicas, json_t *dirs)
+static const char *replicas_parse(struct arena *a, struct assignment *p, const struct doc *replicas,
+                                  const struct doc *dirs)
 {
     const char *name = arena_printf(a, "%.*s-%d", (int)p->topic.len, p->topic.p, p->partition);
 
-    p->n = (int)json_array_size(replicas);
+    p->n = doc_length(replicas);
     if (p->n == 0)
         return arena_printf(a, "%s has no \"replicas\"", name);
-    if (dirs && json_array_size(dirs) != (size_t)p->n)
-        return arena_printf(a, "%s has %d replicas and %zu log_dirs", name, p->n, json_array_size(dirs));
+    if (dirs && doc_length(dirs) != p->n)
+        return arena_printf(a, "%s has %d replicas and %d log_dirs", name, p->n, doc_length(dirs));
     p->replicas = arena_alloc(a, (size_t)p->n * sizeof(*p->replicas));
     p->dirs = arena_alloc(a, (size_t)p->n * sizeof(*p->dirs));
     for (int i = 0; i < p->n; i++) {
-        json_t *id = json_array_get(replicas, (size_t)i);
-        const char *dir = dirs ? json_string_value(json_array_get(dirs, (size_t)i)) : "any";
+        const char *dir = dirs ? doc_str(doc_at(dirs, i)) : "any";
+        int64_t id;
 
-        if (!json_is_integer(id) || json_integer_value(id) < 0 || json_integer_value(id) > INT32_MAX || !dir)
+        if (!doc_int(doc_at(replicas, i), 0, INT32_MAX, &id) || !dir)
             return arena_printf(
                 a, "%s: \"replicas\" must be ids of brokers, and \"log_dirs\" must be paths or \"any\"",
                 name);
-        if (replicas_contain(p->replicas, i, (int32_t)json_integer_value(id)))
-            return arena_printf(a, "%s names broker %lld twice", name, (long long)json_integer_value(id));
-        p->replicas[i] = (int32_t)json_integer_value(id);
+        if (replicas_contain(p->replicas, i, (int32_t)id))
+            return arena_printf(a, "%s names broker %d twice", name, (int)id);
+        p->replicas[i] = (int32_t)id;
         if (strcmp(dir, "any") != 0)
-            p->dirs[i] = arena_copy(a, SLICE(dir));
+            p->dirs[i] = SLICE(dir);
     }
     return NULL;
 }
 
-static const char *parse_partition_list(struct arena *a, json_t *root, struct assignments *out)
+static const char *parse_partition_list(struct arena *a, const struct doc *root, struct assignments *out)
 {
-    json_t *list = json_object_get(root, "partitions"), *version = json_object_get(root, "version");
+    const struct doc *list = doc_get(root, "partitions"), *version = doc_get(root, "version");
     const char *why = NULL;
 
-    if (version && json_integer_value(version) != 1)
+    if (version && doc_int_or_zero(version) != 1)
         return "\"version\" must be 1";
-    if (json_array_size(list) == 0)
+    if (doc_length(list) == 0)
         return "the list \"partitions\" is missing or empty";
-    out->v = arena_alloc(a, json_array_size(list) * sizeof(*out->v));
-    for (size_t i = 0; !why && i < json_array_size(list); i++) {
+    out->v = arena_alloc(a, (size_t)list->n * sizeof(*out->v));
+    for (int i = 0; !why && i < doc_length(list); i++) {
         struct assignment *p = &out->v[out->n++];
-        json_t *row = json_array_get(list, i);
-        const char *topic;
-        json_int_t partition;
+        const struct doc *row = doc_at(list, i);
+        const char *topic = doc_str(doc_get(row, "topic"));
+        int64_t partition;
 
-        if (json_unpack(row, "{s:s, s:I}", "topic", &topic, "partition", &partition) || partition < 0 ||
-            partition > INT32_MAX)
+        if (!topic || !doc_int(doc_get(row, "partition"), 0, INT32_MAX, &partition))
             return "each entry of \"partitions\" needs a topic and a partition";
-        p->topic = arena_copy(a, SLICE(topic));
+        p->topic = SLICE(topic);
         p->partition = (int32_t)partition;
-        why = replicas_parse(a, p, json_object_get(row, "replicas"), json_object_get(row, "log_dirs"));
+        why = replicas_parse(a, p, doc_get(row, "replicas"), doc_get(row, "log_dirs"));
     }
     assignments_sort(out);
     for (int i = 1; !why && i < out->n; i++)
@@ -64,39 +64,38 @@ static const char *parse_partition_list(struct arena *a, json_t *root, struct as
     return why;
 }
 
-static json_t *root_parse(struct arena *a, struct slice json, const char **why)
+static const struct doc *root_parse(struct arena *a, struct slice json, const char **why)
 {
-    json_error_t fault;
-    json_t *root = json_loadb((const char *)json.p, json.len, 0, &fault);
+    struct doc_outcome outcome;
+    const struct doc *root = doc_parse(a, json, NULL, &outcome);
 
     if (!root)
-        *why = arena_printf(a, "line %d: invalid JSON: %s", fault.line, fault.text);
+        *why = arena_printf(a, "line %d: invalid JSON: %s", outcome.line, outcome.why);
     return root;
 }
 
 bool assignments_parse(struct arena *a, struct slice json, struct assignments *out, const char **why)
 {
-    json_t *root = root_parse(a, json, why);
+    const struct doc *root = root_parse(a, json, why);
 
     *out = (struct assignments){0};
     if (!root)
         return false;
     *why = parse_partition_list(a, root, out);
-    json_decref(root);
     return !*why;
 }
 
 bool topics_parse(struct arena *a, struct slice json, struct slice **topics, int *n, const char **why)
 {
-    json_t *root = root_parse(a, json, why), *list = json_object_get(root, "topics");
+    const struct doc *root = root_parse(a, json, why), *list = doc_get(root, "topics");
 
     *n = 0;
     if (!root)
         return false;
-    *why = json_array_size(list) ? NULL : "the list \"topics\" is missing or empty";
-    *topics = arena_alloc(a, (json_array_size(list) + 1) * sizeof(**topics));
-    for (size_t i = 0; !*why && i < json_array_size(list); i++) {
-        const char *name = json_string_value(json_object_get(json_array_get(list, i), "topic"));
+    *why = doc_length(list) ? NULL : "the list \"topics\" is missing or empty";
+    *topics = arena_alloc(a, (size_t)doc_length(list) * sizeof(**topics));
+    for (int i = 0; !*why && i < doc_length(list); i++) {
+        const char *name = doc_str(doc_get(doc_at(list, i), "topic"));
 
         if (!name) {
             *why = "each entry of \"topics\" must look like {\"topic\": \"name\"}";
@@ -105,9 +104,8 @@ bool topics_parse(struct arena *a, struct slice json, struct slice **topics, int
         for (int k = 0; k < *n; k++)
             if (slice_eq((*topics)[k], SLICE(name)))
                 *why = arena_printf(a, "%s is listed twice", name);
-        (*topics)[(*n)++] = arena_copy(a, SLICE(name));
+        (*topics)[(*n)++] = SLICE(name);
     }
-    json_decref(root);
     return !*why;
 }
 

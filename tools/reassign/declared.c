@@ -1,7 +1,6 @@
 #include "tools/reassign/declared.h"
-#include "base/text/json.h"
+#include "base/text/json_doc.h"
 #include "base/text/text.h"
-#include <jansson.h>
 #include <stdlib.h>
 
 static int declared_order(const void *a, const void *b)
@@ -11,57 +10,52 @@ static int declared_order(const void *a, const void *b)
 
 /* ---- the file ---- */
 
-static const char *settings_parse(struct arena *a, struct declared_topic *topic, json_t *configs)
+/* NULL: it is null, an array or an object. A number such as 1e3 or 5.0 becomes 1000 or 5, which a setting for whole numbers accepts. */
+static const char *setting_text(struct arena *a, const struct doc *value)
 {
-    const char *name;
-    json_t *value;
+    const char *text = (const char *)value->text.p;
 
-    if (configs && !json_is_object(configs))
+    if (value->kind == DOC_NUMBER && strpbrk(text, ".eE"))
+        return arena_printf(a, "%.15g", strtod(text, NULL));
+    return value->kind == DOC_TRUE ? "true" : value->kind == DOC_FALSE ? "false" : text;
+}
+
+static const char *settings_parse(struct arena *a, struct declared_topic *topic, const struct doc *configs)
+{
+    if (!configs)
+        return NULL;
+    if (configs->kind != DOC_OBJECT)
         return arena_printf(a, "%s: \"configs\" must look like {\"retention.ms\": \"1000\"}", topic->name);
-    topic->settings.v = arena_alloc(a, (json_object_size(configs) + 1) * sizeof(*topic->settings.v));
-    json_object_foreach(configs, name, value)
-    {
-        struct property *p = &topic->settings.v[topic->settings.n++];
+    for (int i = 0; i < configs->n; i++) {
+        const char *name = (const char *)configs->v[i].name.p, *value = setting_text(a, &configs->v[i]);
 
-        p->name = arena_str(a, SLICE(name));
-        if (json_is_string(value))
-            p->value = arena_str(a, SLICE(json_string_value(value)));
-        else if (json_is_integer(value))
-            p->value = arena_printf(a, "%lld", (long long)json_integer_value(value));
-        else if (json_is_real(value))
-            p->value = arena_printf(a, "%.15g", json_real_value(value));
-        else if (json_is_boolean(value))
-            p->value = json_is_true(value) ? "true" : "false";
-        else
+        if (!value)
             return arena_printf(a, "%s: the value of %s is neither text nor a number", topic->name, name);
+        *vector_add(a, &topic->settings) = (struct property){.name = name, .value = value};
     }
     return NULL;
 }
 
 /* A misspelled "configs" would reset all settings of the topic, so no key is ignored. */
-static const char *find_unknown_key(json_t *row)
+static const char *find_unknown_key(const struct doc *row)
 {
     static const char *const known[] = {"topic", "topicId", "partitions", "replicationFactor", "configs"};
-    const char *key;
-    json_t *value;
 
-    json_object_foreach(row, key, value)
-    {
+    for (int i = 0; doc_is(row, DOC_OBJECT) && i < row->n; i++) {
         bool is_known = false;
 
-        for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
-            is_known |= strcmp(key, known[i]) == 0;
+        for (size_t k = 0; k < sizeof(known) / sizeof(known[0]); k++)
+            is_known |= slice_is(row->v[i].name, known[k]);
         if (!is_known)
-            return key;
+            return (const char *)row->v[i].name.p;
     }
     return NULL;
 }
 
-static const char *topic_parse(struct arena *a, struct declared_topic *topic, json_t *row)
+static const char *topic_parse(struct arena *a, struct declared_topic *topic, const struct doc *row)
 {
-    const char *name = json_string_value(json_object_get(row, "topic")), *unknown = find_unknown_key(row);
-    json_t *partitions = json_object_get(row, "partitions"),
-           *replicas = json_object_get(row, "replicationFactor");
+    const char *name = doc_str(doc_get(row, "topic")), *unknown = find_unknown_key(row);
+    const struct doc *partitions = doc_get(row, "partitions"), *replicas = doc_get(row, "replicationFactor");
 
     if (!name)
         return "each topic must look like {\"topic\": \"name\", \"partitions\": 6, \"replicationFactor\": 3, "
@@ -70,30 +64,30 @@ static const char *topic_parse(struct arena *a, struct declared_topic *topic, js
         return arena_printf(
             a, "%s: \"%s\" is unknown; a topic has \"partitions\", \"replicationFactor\" and \"configs\"",
             name, unknown);
-    topic->name = arena_str(a, SLICE(name));
-    if (json_is_array(partitions)) {
+    topic->name = name;
+    if (doc_is(partitions, DOC_ARRAY)) {
         topic->lists_inherited = true;
-        topic->partitions = (int)json_array_size(partitions);
-        topic->replicas = (int)json_array_size(json_object_get(json_array_get(partitions, 0), "replicas"));
+        topic->partitions = doc_length(partitions);
+        topic->replicas = doc_length(doc_get(doc_at(partitions, 0), "replicas"));
     } else if (partitions) {
-        topic->partitions = (int)json_integer_value(partitions);
+        topic->partitions = (int)doc_int_or_zero(partitions);
     }
     if (replicas)
-        topic->replicas = (int)json_integer_value(replicas);
+        topic->replicas = (int)doc_int_or_zero(replicas);
     if ((partitions && topic->partitions < 1) || (replicas && topic->replicas < 1))
         return arena_printf(a, "%s: \"partitions\" and \"replicationFactor\" must be at least 1", name);
-    return settings_parse(a, topic, json_object_get(row, "configs"));
+    return settings_parse(a, topic, doc_get(row, "configs"));
 }
 
-static const char *list_parse(struct arena *a, json_t *list, struct declared *out)
+static const char *list_parse(struct arena *a, const struct doc *list, struct declared *out)
 {
     const char *why = NULL;
 
-    if (!json_is_array(list))
+    if (!doc_is(list, DOC_ARRAY))
         return "a list of topics is expected, as `weir apply --export` prints it";
-    out->v = arena_alloc(a, (json_array_size(list) + 1) * sizeof(*out->v));
-    for (size_t i = 0; !why && i < json_array_size(list); i++)
-        why = topic_parse(a, &out->v[out->n++], json_array_get(list, i));
+    out->v = arena_alloc(a, (size_t)list->n * sizeof(*out->v));
+    for (int i = 0; !why && i < doc_length(list); i++)
+        why = topic_parse(a, &out->v[out->n++], doc_at(list, i));
     if (why)
         return why;
     qsort(out->v, (size_t)out->n, sizeof(*out->v), declared_order);
@@ -105,16 +99,16 @@ static const char *list_parse(struct arena *a, json_t *list, struct declared *ou
 
 bool declared_parse(struct arena *a, struct slice json, struct declared *out, const char **why)
 {
-    json_error_t fault;
-    json_t *root = json_loadb((const char *)json.p, json.len, JSON_REJECT_DUPLICATES, &fault);
+    struct doc_outcome outcome;
+    const struct doc *root =
+        doc_parse(a, json, &(struct doc_options){.refuses_duplicate_names = true}, &outcome);
 
     *out = (struct declared){0};
     if (!root) {
-        *why = arena_printf(a, "line %d: invalid JSON: %s", fault.line, fault.text);
+        *why = arena_printf(a, "line %d: invalid JSON: %s", outcome.line, outcome.why);
         return false;
     }
     *why = list_parse(a, root, out);
-    json_decref(root);
     return !*why;
 }
 

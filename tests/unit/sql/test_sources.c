@@ -328,11 +328,10 @@ TEST(sql_sources, the_stored_form_is_fixed)
         const struct slice text = bytes_of(golden);
 
         text.p[i] = '9';
-        json_t *tree = json_loadb((char *)text.p, text.len, 0, NULL);
+        const struct doc *tree = doc_parse(&arena, text, NULL, NULL);
         const struct sql_source *s = sql_source_load(&arena, tree, &error);
         const char *found = s ? read_row(s, "k", "{'v':{'a':{'d':1}}}") : "";
 
-        json_decref(tree);
         CHECK(i < saved.len || strcmp(found, "k|{a=Struct{D=1.00}}") == 0);
     }
 }

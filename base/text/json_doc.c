@@ -4,7 +4,7 @@
 #include "base/text/text.h"
 #include <stdlib.h>
 
-enum { EXCERPT_MAX = 20 };
+enum { EXCERPT_MAX = 20, FIRST_ITEMS = 16 /* enough for most records of the registry */ };
 
 struct item {
     struct doc doc;
@@ -260,6 +260,8 @@ const struct doc *doc_parse(struct arena *a, struct slice text, const struct doc
         r.options.depth_max = JSON_DEPTH_MAX;
     if (r.options.values_max == 0 || r.options.values_max > DOC_VALUES_MAX)
         r.options.values_max = DOC_VALUES_MAX;
+    r.items.v = heap_resize(a->heap, NULL, FIRST_ITEMS * sizeof(*r.items.v));
+    r.items.capacity = FIRST_ITEMS;
     advance(&r, start);
     if (read_item(&r, 0, false) && (r.p == r.end || fail_near(&r, "end of file expected"))) {
         root = arena_alloc(a, sizeof(*root));

@@ -78,13 +78,13 @@ static char *put_digits(char *to, int number, int digits, char behind)
 /* Doesn't use snprintf(), which is slow: one request may need thousands of lines in the audit log. */
 static size_t write_line_prefix(char *line, int64_t wall_ms, const struct row *row)
 {
-    int year, month, day, ms = (int)(wall_ms % 86400000);
+    const struct date date = date_of_days(wall_ms / 86400000);
+    const int ms = (int)(wall_ms % 86400000);
     char *to = line;
 
-    days_to_date(wall_ms / 86400000, &year, &month, &day);
-    to = put_digits(to, year, 4, '-');
-    to = put_digits(to, month, 2, '-');
-    to = put_digits(to, day, 2, 'T');
+    to = put_digits(to, date.year, 4, '-');
+    to = put_digits(to, date.month, 2, '-');
+    to = put_digits(to, date.day, 2, 'T');
     to = put_digits(to, ms / 3600000, 2, ':');
     to = put_digits(to, ms / 60000 % 60, 2, ':');
     to = put_digits(to, ms / 1000 % 60, 2, '.');

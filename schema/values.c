@@ -2,7 +2,6 @@
 #include "base/text/calendar.h"
 #include "base/text/text.h"
 #include "base/time.h"
-#include <ctype.h>
 #include <float.h>
 #include <inttypes.h>
 #include <math.h>
@@ -53,12 +52,12 @@ bool value_read_real(const struct doc *d, enum real_width width, double *out)
 
 static bool begin_date(struct bytes *out, int64_t days, char behind)
 {
-    int year, month, day;
-
     if (days < FIRST_DAY || days > LAST_DAY)
         return false;
-    days_to_date(days, &year, &month, &day);
-    bytes_printf(out, "\"%04d-%02d-%02d%c", year, month, day, behind);
+
+    const struct date date = date_of_days(days);
+
+    bytes_printf(out, "\"%04d-%02d-%02d%c", date.year, date.month, date.day, behind);
     return true;
 }
 
@@ -84,72 +83,27 @@ bool value_add_time(struct bytes *out, struct value_time time, enum time_form fo
     return true;
 }
 
-/* Takes one of the characters, and returns it. 0: none of them is next. */
-static int take(struct slice *rest, const char *characters)
+static bool is_in_year_0(struct slice text)
 {
-    if (rest->len == 0 || !memchr(characters, rest->p[0], strlen(characters)))
-        return 0;
-    rest->len--;
-    return *rest->p++;
-}
-
-static bool take_number(struct slice *rest, int digits, int max, int *out)
-{
-    for (*out = 0; digits > 0 && take(rest, "0123456789"); digits--)
-        *out = *out * 10 + rest->p[-1] - '0';
-    return digits == 0 && *out <= max;
-}
-
-static bool take_date(struct slice *rest, int64_t *days)
-{
-    int year, month, day, real_month;
-
-    if (!take_number(rest, 4, 9999, &year) || !take(rest, "-") || !take_number(rest, 2, 12, &month) ||
-        !take(rest, "-") || !take_number(rest, 2, 31, &day) || year == 0)
-        return false;
-    *days = date_to_days(year, month, day);
-    days_to_date(*days, &year, &real_month, &day);
-    return real_month == month;
-}
-
-static bool take_hours_and_minutes(struct slice *rest, int *seconds)
-{
-    int hours, minutes;
-
-    if (!take_number(rest, 2, 23, &hours) || !take(rest, ":") || !take_number(rest, 2, 59, &minutes))
-        return false;
-    *seconds = hours * 3600 + minutes * 60;
-    return true;
+    return slice_starts_with(text, "0000");
 }
 
 bool value_read_date(const struct doc *d, int64_t *days)
 {
-    struct slice rest = doc_string(d);
+    const struct slice text = doc_string(d);
 
-    return take_date(&rest, days) && rest.len == 0;
+    return date_parse(text, TIME_SYNTAX_RFC_3339, days) && !is_in_year_0(text);
 }
 
 bool value_read_time(const struct doc *d, enum time_form form, struct value_time *out)
 {
-    struct slice rest = doc_string(d);
-    int clock, seconds, digit, offset = 0, sign = '+';
-    int64_t days = 0;
+    const struct slice text = doc_string(d);
+    struct parsed_time time = {0};
+    const bool ok = form == TIME_OF_DAY ? time_of_day_parse(text, TIME_SYNTAX_RFC_3339, &time)
+                                        : timestamp_parse(text, TIME_SYNTAX_RFC_3339, &time);
 
-    if (form != TIME_OF_DAY && !(take_date(&rest, &days) && take(&rest, "Tt ")))
-        return false;
-    if (!take_hours_and_minutes(&rest, &clock) || !take(&rest, ":") || !take_number(&rest, 2, 59, &seconds))
-        return false;
-    out->nanos = 0;
-    if (rest.len > 1 && isdigit(rest.p[1]) && take(&rest, "."))
-        for (int unit = NS_PER_S / 10; unit > 0 && take_number(&rest, 1, 9, &digit); unit /= 10)
-            out->nanos += digit * unit;
-    if (form == TIME_UTC && !take(&rest, "Zz")) {
-        sign = take(&rest, "+-");
-        if (!sign || !take_hours_and_minutes(&rest, &offset))
-            return false;
-    }
-    out->seconds = days * DAY_S + clock + seconds + (sign == '-' ? offset : -offset);
-    return rest.len == 0;
+    *out = (struct value_time){time.seconds, time.nanos};
+    return ok && time.has_zone == (form == TIME_UTC) && !is_in_year_0(text);
 }
 
 /* ---- decimals ---- */
@@ -216,6 +170,15 @@ bool value_add_decimal(struct schema_work *w, struct bytes *out, struct slice un
     if (places != scale)
         bytes_printf(out, "e%" PRId64, -(int64_t)scale);
     return true;
+}
+
+/* Takes one of the characters, and returns it. 0: none of them is next. */
+static int take(struct slice *rest, const char *characters)
+{
+    if (rest->len == 0 || !memchr(characters, rest->p[0], strlen(characters)))
+        return 0;
+    rest->len--;
+    return *rest->p++;
 }
 
 /* Collects the digits of a number without a sign, from the first that isn't zero. */

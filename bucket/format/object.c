@@ -64,12 +64,11 @@ const char *object_folder(enum object_kind kind)
 static int print_point_prefix(const struct object_id *id, char name[BUCKET_NAME_MAX])
 {
     const int second = (int)(id->stamp.ms / 1000 % 86400);
-    int year, month, day;
+    const struct date date = date_of_days(id->stamp.ms / 1000 / 86400);
 
-    days_to_date(id->stamp.ms / 1000 / 86400, &year, &month, &day);
     return snprintf(name, BUCKET_NAME_MAX, "%s%010u-%04d-%02d-%02dT%02d-%02d-%02dZ-",
-                    object_folder(OBJECT_POINT), point_number(id), year, month, day, second / 3600,
-                    second / 60 % 60, second % 60);
+                    object_folder(OBJECT_POINT), point_number(id), date.year, date.month, date.day,
+                    second / 3600, second / 60 % 60, second % 60);
 }
 
 const char *object_name(const struct object_id *id, char name[BUCKET_NAME_MAX])

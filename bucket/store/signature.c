@@ -43,11 +43,10 @@ const char *query_encode(struct arena *a, const char *value)
 static const char *timestamp_of(struct arena *a, int64_t ms)
 {
     const int second = (int)(ms / 1000 % SECONDS_PER_DAY);
-    int year, month, day;
+    const struct date date = date_of_days(ms / 1000 / SECONDS_PER_DAY);
 
-    days_to_date(ms / 1000 / SECONDS_PER_DAY, &year, &month, &day);
-    return arena_printf(a, "%04d%02d%02dT%02d%02d%02dZ", year, month, day, second / 3600, second / 60 % 60,
-                        second % 60);
+    return arena_printf(a, "%04d%02d%02dT%02d%02d%02dZ", date.year, date.month, date.day, second / 3600,
+                        second / 60 % 60, second % 60);
 }
 
 static struct slice name_of(const char *header)

@@ -397,7 +397,7 @@ static bool read_scalar_message(struct sql_coding *c, const struct pb_node *mess
         return sql_take_unscaled(c, pb_bytes(pb_value_of(values, message->members.v[0])), part[2], shape,
                                  out);
     if (kind == SQL_DATE)
-        return sql_date_to_days((struct sql_date){(int)part[0], (int)part[1], (int)part[2]}, &days)
+        return date_to_days((struct date){(int)part[0], (int)part[1], (int)part[2]}, &days)
                    ? sql_take_integer(c, days, shape, out)
                    : sql_misfit_type(c, shape);
     ms = kind == SQL_TIME ? (part[0] * 60 + part[1]) * 60 + part[2] : part[0];
@@ -564,7 +564,7 @@ static void write_scalar_message(struct sql_coding *c, const struct pb_node *mes
             c, message,
             (int64_t[PARTS_MAX]){0, sql_decimal_digits(&SQL_DECIMAL_VALUE(v->unscaled, 0)) ?: 1, v->scale});
     } else if (v->kind == SQL_DATE) {
-        const struct sql_date date = sql_date_of_days(v->integer);
+        const struct date date = date_of_days(v->integer);
 
         write_parts(c, message, (int64_t[PARTS_MAX]){date.year, date.month, date.day});
     } else if (v->kind == SQL_TIME) {

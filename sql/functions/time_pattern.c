@@ -209,19 +209,19 @@ static int64_t day_of_year(int64_t days)
 {
     int64_t first = 0;
 
-    sql_date_to_days((struct sql_date){sql_date_of_days(days).year, 1, 1}, &first);
+    date_to_days((struct date){date_of_days(days).year, 1, 1}, &first);
     return days - first + 1;
 }
 
 static void split_into_fields(int64_t days, int64_t ms, int64_t *v)
 {
-    const struct sql_date date = sql_date_of_days(days);
+    const struct date date = date_of_days(days);
     const int64_t saturday = days + 6 - sql_weekday(days), hour = ms / HOUR_MS;
 
     v[ERA] = date.year > 0;
     v[YEAR] = date.year;
     v[YEAR_OF_ERA] = date.year > 0 ? date.year : 1 - date.year;
-    v[YEAR_OF_WEEK] = sql_date_of_days(saturday).year;
+    v[YEAR_OF_WEEK] = date_of_days(saturday).year;
     v[MONTH] = date.month;
     v[DAY] = date.day;
     v[DAY_OF_YEAR] = day_of_year(days);
@@ -447,14 +447,14 @@ static int64_t field_or(const struct parser *p, enum field field, int64_t otherw
 static bool resolve_date(struct parser *p, int64_t *days)
 {
     const int64_t of_era = field_or(p, YEAR_OF_ERA, field_or(p, YEAR_OF_WEEK, 1970));
-    struct sql_date date = {(int)field_or(p, YEAR, field_or(p, ERA, 1) ? of_era : 1 - of_era), 1, 1};
+    struct date date = {(int)field_or(p, YEAR, field_or(p, ERA, 1) ? of_era : 1 - of_era), 1, 1};
 
     p->has[YEAR_OF_WEEK] = false;
     if (!p->has[DAY_OF_YEAR]) {
         date.month = (int)field_or(p, MONTH, 1);
         date.day = (int)field_or(p, DAY, 1);
     }
-    for (; !sql_date_to_days(date, days); p->values[DAY] = --date.day)
+    for (; !date_to_days(date, days); p->values[DAY] = --date.day)
         if (p->is_lenient || date.day <= 28)
             return false;
     *days += field_or(p, DAY_OF_YEAR, 1) - 1;

@@ -268,14 +268,14 @@ static int64_t local_time_of_change(struct yearly_change change, int year)
 {
     int64_t first = 0, day;
 
-    sql_date_to_days((struct sql_date){year, change.month, 1}, &first);
+    date_to_days((struct date){year, change.month, 1}, &first);
     day = first + (change.weekday - sql_weekday(first) + 7) % 7 + 7 * (change.week - 1);
-    return (sql_date_of_days(day).month == change.month ? day : day - 7) * DAY + change.seconds;
+    return (date_of_days(day).month == change.month ? day : day - 7) * DAY + change.seconds;
 }
 
 static bool is_summer(const struct sql_time_zone *zone, int64_t at)
 {
-    const int year = sql_date_of_days(at / DAY).year;
+    const int year = date_of_days(at / DAY).year;
     const int64_t start = local_time_of_change(zone->summer_start, year) - zone->standard.seconds;
     const int64_t end = local_time_of_change(zone->summer_end, year) - zone->summer.seconds;
 

@@ -101,7 +101,7 @@ static void move_to_job(struct response *r)
 static void print_record(struct response *r, const struct sql_value *values)
 {
     enum { TIME, PARTITION, OFFSET, KEY, VALUE };
-    const struct sql_date date = sql_date_of_days(sql_timestamp_days(values[TIME].integer));
+    const struct date date = date_of_days(sql_timestamp_days(values[TIME].integer));
     const int ms = (int)sql_timestamp_time(values[TIME].integer);
 
     bytes_printf(&r->rows, "rowtime: %04d/%02d/%02d %02d:%02d:%02d.%03d Z", date.year, date.month, date.day,

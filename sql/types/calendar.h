@@ -2,17 +2,12 @@
  *
  * Always: the Gregorian calendar holds for all years, and any 64-bit number of milliseconds or 32-bit number of days prints. */
 #pragma once
-#include "base/mem.h"
+#include "base/text/calendar.h"
 
 #define SQL_DAY_MS INT64_C(86400000)
 
-struct sql_date {
-    int year, month, day; /* months and days begin at 1 */
-};
-struct sql_date sql_date_of_days(int64_t days);
-bool sql_date_to_days(struct sql_date date, int64_t *days); /* false: there is no such date */
-int64_t sql_timestamp_days(int64_t ms);                     /* its DATE, also before 1970 */
-int64_t sql_timestamp_time(int64_t ms);                     /* its TIME */
+int64_t sql_timestamp_days(int64_t ms); /* its DATE, also before 1970 */
+int64_t sql_timestamp_time(int64_t ms); /* its TIME */
 
 /* 2020-05-26, 2020-05 or 2020. */
 bool sql_date_parse(struct slice text, int64_t *days);

@@ -7,7 +7,7 @@
 
 /* Parses a date such as 2026-11-21T10:15:02.123Z, 2026-11-21T10:15 or 2026-11-21 (midnight) into ms since 1970. It is UTC unless a
  * zone such as +02:00 follows the time. An earlier date is negative. */
-bool date_parse(const char *text, int64_t *ms);
+bool moment_parse_date(const char *text, int64_t *ms);
 /* Parses a date as above, a timestamp (1795272593869ms), or a time ago (15m or -15m; also s, h and d) into ms since 1970. */
 bool moment_parse(const char *text, int64_t now_ms, int64_t *ms);
 #define MOMENT_EXAMPLES "15m (ago; also s, h, d), 2026-11-21T10:15:02.123Z (UTC), 2026-11-21, 1795272593869ms"

@@ -450,7 +450,7 @@ static bool target_parse(struct tool *t, struct reset *r)
                    "--reset-offsets needs one of --to-earliest, --to-latest, --to-current, --to-offset, "
                    "%s and --from-file",
                    is_share_command(t) ? "--to-datetime" : "--shift-by, --to-datetime, --by-duration");
-    } else if (r->target == TO_DATETIME && (!date_parse(text, &r->time) || r->time < 0)) {
+    } else if (r->target == TO_DATETIME && (!moment_parse_date(text, &r->time) || r->time < 0)) {
         tool_usage(t, "--to-datetime takes a time as 2026-11-21T10:15:02.123, not \"%s\"", text);
     } else if (r->target == BY_DURATION) {
         if (!duration_parse(text, &ago))

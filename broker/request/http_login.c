@@ -1,5 +1,4 @@
 #include "broker/request/http_login.h"
-#include "base/text/text.h"
 #include "broker/request/http_port.h"
 #include "metadata/acl.h"
 #include "metadata/image.h"
@@ -11,7 +10,7 @@ static const struct {
 } scrams[] = {{SASL_SCRAM_SHA_512, SCRAM_SHA_512, DIGEST_SHA512},
               {SASL_SCRAM_SHA_256, SCRAM_SHA_256, DIGEST_SHA256}};
 enum { SCRAMS = sizeof(scrams) / sizeof(scrams[0]) };
-enum { LOGIN_TURNS = 16, CACHED_MAX = 4096, CACHE_KEY_BYTES = 32 };
+enum { LOGIN_TURNS = 16 };
 
 struct login {
     struct http_port *port;
@@ -19,9 +18,9 @@ struct login {
     http_login_done done;
     struct http_turn turn; /* it lasts through the delay of a refusal */
     struct principal user;
-    struct slice password, token; /* one of them is null */
+    struct http_credentials given;
     struct scram_credential credentials[SCRAMS];
-    uint8_t cache_key[CACHE_KEY_BYTES];
+    struct cached_login cached;
     struct listener_security *security; /* a reference, while the pool works */
     bool is_valid;
     const char *why;
@@ -29,21 +28,6 @@ struct login {
     int64_t refuse_at;
     struct timer refusal;
 };
-
-static bool read_authorization(struct login *l, enum http_login_ways ways)
-{
-    struct slice rest = http_header(l->request, "Authorization"), scheme;
-
-    if (!slice_cut(&rest, ' ', &scheme) || rest.len == 0)
-        return false;
-    if (slice_is_caseless(scheme, "Bearer")) {
-        l->token = slice_trim(rest);
-        return ways == LOGIN_BY_PASSWORD_OR_TOKEN;
-    }
-    l->password = base64_read(&l->request->arena, slice_trim(rest));
-    return slice_is_caseless(scheme, "Basic") && slice_cut(&l->password, ':', &l->user.name) &&
-           l->password.len > 0;
-}
 
 /* ---- passwords ---- */
 
@@ -58,50 +42,33 @@ static struct scram_credential copy_credential(const struct image_scram *s, stru
                                      .iterations = s->scram.iterations};
 }
 
-/* Reads the user's current credentials. The cache's key has them, so no entry outlasts a change. It also has the client's address, so that
- * the cache lets no other machine guess faster. */
+/* Reads the user's current credentials. A cached login counts only while they stay the same, so it needn't expire. */
 static bool find_in_cache(struct login *l)
 {
     const struct http_logins *all = l->port->logins;
     const struct sasl_rules *rules = l->port->security->sasl;
     const struct image *image = all->net->image;
-    struct bytes text = {.heap = l->request->arena.heap};
+    struct bytes stored = {.heap = l->request->arena.heap};
 
-    if (l->token.p)
+    if (l->given.token.p)
         return false;
     l->is_valid =
-        sasl_is_enabled(rules, SASL_PLAIN) && sasl_is_plain_password(rules, l->user.name, l->password);
-    bytes_printf(&text, "%d %zu %zu ", l->is_valid, l->user.name.len, l->password.len);
-    bytes_add(&text, l->request->peer.ip, IP_BYTES);
-    bytes_add(&text, l->user.name.p, l->user.name.len);
-    bytes_add(&text, l->password.p, l->password.len);
+        sasl_is_enabled(rules, SASL_PLAIN) && sasl_is_plain_password(rules, l->user.name, l->given.password);
+    bytes_printf(&stored, "%d", l->is_valid);
     for (int i = 0; i < SCRAMS; i++) {
         const bool has_users = image && sasl_is_enabled(rules, scrams[i].mechanism);
         struct scram_credential *c = &l->credentials[i];
 
         *c = copy_credential(has_users ? image_scram(image, l->user.name, scrams[i].stored_as) : NULL,
                              &l->request->arena);
-        bytes_add(&text, c->stored_key.p, c->stored_key.len);
+        bytes_add(&stored, c->stored_key.p, c->stored_key.len);
     }
-    hmac_make(DIGEST_SHA256, slice_of(all->cache_secret, sizeof(all->cache_secret)), bytes_slice(&text),
-              l->cache_key);
-    bytes_drop(&text);
-    return map_get(&all->cache, slice_of(l->cache_key, CACHE_KEY_BYTES)) != NULL;
-}
 
-static void shrink_cache(struct map *cache, uint32_t max)
-{
-    for (uint32_t at = 0; cache->count > max;)
-        heap_free(cache->heap, map_remove(cache, slice_of(map_next(cache, &at), CACHE_KEY_BYTES)));
-}
+    const bool is_cached = login_cache_find(&all->cache, l->request, &l->given, bytes_slice(&stored),
+                                            loop_now(all->net->loop), &l->cached);
 
-static void add_to_cache(struct map *cache, struct slice key)
-{
-    if (map_get(cache, key))
-        return;
-    key = heap_copy(cache->heap, key);
-    map_put(cache, key, key.p);
-    shrink_cache(cache, CACHED_MAX);
+    bytes_drop(&stored);
+    return is_cached;
 }
 
 static void check_password(struct pool_job *job)
@@ -113,7 +80,7 @@ static void check_password(struct pool_job *job)
         const enum digest d = scrams[i].digest;
         uint8_t stretched[DIGEST_MAX], stored_key[DIGEST_MAX], server_key[DIGEST_MAX];
 
-        password_stretch(d, l->password, c->salt, c->iterations, stretched);
+        password_stretch(d, l->given.password, c->salt, c->iterations, stretched);
         scram_keys_make(d, slice_of(stretched, digest_len(d)), stored_key, server_key);
         l->is_valid = secret_eq(c->stored_key, slice_of(stored_key, digest_len(d)));
     }
@@ -129,7 +96,7 @@ static void check_token(struct pool_job *job)
 
     l->why = "OAUTHBEARER isn't enabled";
     l->is_valid = sasl_is_enabled(s->sasl, SASL_OAUTHBEARER) &&
-                  jwt_check(sasl_token_rules(s->sasl), token_keys_newest(s->keys), l->token,
+                  jwt_check(sasl_token_rules(s->sasl), token_keys_newest(s->keys), l->given.token,
                             io_wall_ms(l->port->net->node->io), &l->request->arena, &jwt, &l->why);
     l->user.name = l->is_valid ? jwt.user : SLICE("");
 }
@@ -145,8 +112,8 @@ static void refuse_login(struct timer *timer)
 
     http_turn_end(&l->turn);
     TRACE_LIMITED(&all->log, &r->peer, net_refused_login, all->listener,
-                  l->token.p ? "(unknown)" : client_name_text(name, l->user.name), "HTTP", l->why);
-    if (l->token.p)
+                  l->given.token.p ? "(unknown)" : client_name_text(name, l->user.name), "HTTP", l->why);
+    if (l->given.token.p)
         http_respond_text(r, 401, arena_printf(&r->arena, "The token is refused: %s\n", l->why));
     else if (all->net->image)
         http_respond_text(r, 401, "The name or the password is wrong.\n");
@@ -165,8 +132,8 @@ static void on_checked(struct msg *call)
     struct login *l = container_of(call, struct login, job.call);
 
     listener_security_unref(l->security);
-    if (l->is_valid && !l->token.p)
-        add_to_cache(&l->port->logins->cache, slice_of(l->cache_key, CACHE_KEY_BYTES));
+    if (l->is_valid && !l->given.token.p)
+        login_cache_add(&l->port->logins->cache, &l->cached);
     if (l->is_valid)
         accept_login(l);
     else
@@ -184,7 +151,8 @@ static void begin_check(struct http_turn *turn)
     }
     l->security = listener_security_ref(l->port->security);
     l->refuse_at = loop_now(loop) + l->security->refusal_delay_ns;
-    pool_call(loop, &l->port->logins->queue, &l->job, l->token.p ? check_token : check_password, on_checked);
+    pool_call(loop, &l->port->logins->queue, &l->job, l->given.token.p ? check_token : check_password,
+              on_checked);
 }
 
 /* A cached password doesn't overtake its address's other logins. Otherwise a guesser would never have to wait for a refusal. */
@@ -198,9 +166,15 @@ void http_login(struct http_request *r, enum http_login_ways ways, http_login_do
                         .done = done,
                         .turn = {.request = r, .begin = begin_check},
                         .user.type = SLICE("User"),
+                        .cached.expires = INT64_MAX,
                         .why = "the credentials are invalid",
                         .refusal.fire = refuse_login};
-    if (!read_authorization(l, ways))
+
+    const bool has_credentials =
+        http_read_credentials(r, &l->given) && (!l->given.token.p || ways == LOGIN_BY_PASSWORD_OR_TOKEN);
+
+    l->user.name = l->given.user;
+    if (!has_credentials)
         http_respond_text(r, 401, "Log in with the name and the password of a user of this cluster.\n");
     else if (!http_queue_has_user(&l->port->logins->turns, address) && find_in_cache(l))
         done(r, &l->user);
@@ -216,8 +190,7 @@ struct http_logins *http_logins_new(struct net_loop *net, const char *listener, 
         .net = net, .listener = listener, .log = {.io = net->node->io, .loop = net->loop}};
     pool_queue_init(&all->queue, net->node->pool, 1);
     http_queue_init(&all->turns, net->node->io, net->loop, LOGIN_TURNS, waiting_max);
-    map_init(&all->cache, net->node->heap, 0); /* no client knows its keys */
-    io_random(net->node->io, all->cache_secret, sizeof(all->cache_secret));
+    login_cache_init(&all->cache, net->node->io);
     return all;
 }
 
@@ -227,7 +200,6 @@ void http_logins_drop(struct http_logins *all)
         return;
     client_log_flush(&all->log);
     http_queue_drop(&all->turns);
-    shrink_cache(&all->cache, 0);
-    map_drop(&all->cache);
+    login_cache_drop(&all->cache);
     heap_free(all->net->node->heap, all);
 }

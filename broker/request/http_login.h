@@ -2,25 +2,22 @@
  * SCRAM know, and Bearer (RFC 6750) the tokens of OAUTHBEARER.
  *
  * Loop:   that of `net`. The pool checks passwords and tokens, one at a time. The clients' addresses take turns.
- * Memory: from the request's arena, and a keyed digest for each of the last 4096 passwords that were right.
+ * Memory: from the request's arena, and the cache of net/http/login.h.
  * Always: 1. a wrong login is refused after connection.failed.authentication.delay.ms, and in the same way whether or not its user exists
  *         2. a changed password and an expired token count at once */
 #pragma once
 #include "broker/node/node.h"
 #include "broker/request/client_log.h"
 #include "broker/request/listener_security.h"
+#include "net/http/login.h"
 #include "net/http/queue.h"
-
-/* For the server's headers. */
-#define HTTP_LOGIN_HEADER "WWW-Authenticate: Basic realm=\"weir\", charset=\"UTF-8\"\r\n"
 
 struct http_logins {
     struct net_loop *net; /* its image has the users */
     const char *listener; /* for log lines */
     struct http_queue turns;
     struct pool_queue queue;
-    struct map cache; /* digests, the oldest first */
-    uint8_t cache_secret[32];
+    struct login_cache cache;
     struct client_log log;
 };
 

@@ -1,12 +1,12 @@
 /* Checks the name and the password of HTTP Basic by logging in to the cluster with them.
  *
  * Loop:   the server's. Another loop may create and drop it.
- * Memory: from the request's arena, and a keyed digest for each of the last 4096 passwords that were right.
+ * Memory: from the request's arena, and the cache of net/http/login.h.
  * Always: 1. a password that was changed or deleted stops working within SQL_LOGIN_CACHE_MS
  *         2. a wrong one is refused after half a second, and an address has at most four tries at a time */
 #pragma once
 #include "net/client/client.h"
-#include "net/http/server.h"
+#include "net/http/login.h"
 
 enum { SQL_LOGIN_CACHE_MS = 30000 };
 

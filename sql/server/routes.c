@@ -185,8 +185,7 @@ struct http_options sql_routes_http_options(struct sql_routes *routes, struct po
         .admit = admit,
         .respond_text = respond_text,
         .arg = routes,
-        .headers = routes->logins ? HEADERS "WWW-Authenticate: Basic realm=\"weir\", charset=\"UTF-8\"\r\n"
-                                  : HEADERS,
+        .headers = routes->logins ? HEADERS HTTP_LOGIN_HEADER : HEADERS,
         .not_found = "There is no such endpoint. Statements go by POST to /ksql, and queries to /query or "
                      "/query-stream.",
         .conns_max = CONNS_MAX,

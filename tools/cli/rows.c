@@ -29,7 +29,7 @@ void rows_init(struct rows *r, struct bytes *out, enum rows_format format, int w
 void rows_drop(struct rows *r)
 {
     for (int i = 0; i < r->levels.n; i++)
-        if (r->levels.v[i].table.columns)
+        if (r->levels.v[i].table.n_columns)
             table_drop(&r->levels.v[i].table);
     vector_drop(r->out->heap, &r->levels);
     vector_drop(r->out->heap, &r->fields);
@@ -101,7 +101,7 @@ static void table_begin(struct rows *r, const struct layout *layout, struct tabl
         return;
     for (const struct column *c = layout->columns; c->cell; c++)
         if (!c->hidden) {
-            table->least[table->cells.n] = c->width;
+            table->columns[table->cells.n].least = c->width;
             table_cell(table, c->heading);
         }
 }
@@ -113,12 +113,11 @@ static void table_add_row(struct rows *r, const struct layout *layout, struct ta
             continue;
         r->scratch.len = 0;
         template_expand(r, c->cell, &r->scratch);
-        bytes_add(&r->scratch, "", 1);
-        table_cell(table, (const char *)r->scratch.p);
+        table_add(table, bytes_slice(&r->scratch), CELL_TEXT);
     }
 }
 
-static void table_write(struct rows *r, const struct table *table)
+static void table_write(struct rows *r, struct table *table)
 {
     table_print(table, r->format == ROWS_TERMINAL ? r->width : INT_MAX, r->out);
 }
@@ -141,7 +140,7 @@ static void value_end(struct rows *r, int first_field)
     }
     if (list && list->layout) {
         list->n_rows++;
-        if (list->table.columns)
+        if (list->table.n_columns)
             table_add_row(r, list->layout, &list->table);
         else if (list->layout->line)
             template_expand(r, list->layout->line, r->out);
@@ -189,9 +188,9 @@ void rows_end(struct rows *r)
     ASSERT(list);
     if (list->layout && list->layout->empty && list->n_rows == 0)
         template_expand(r, list->layout->empty, r->out);
-    else if (list->table.columns)
+    else if (list->table.n_columns)
         table_write(r, &list->table);
-    if (list->table.columns)
+    if (list->table.n_columns)
         table_drop(&list->table);
     level_end(r, true);
 }

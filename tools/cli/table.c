@@ -4,171 +4,386 @@
 #include "base/text/utf8.h"
 #include <limits.h>
 #include <sys/param.h>
+#include <wchar.h>
 
-void table_init(struct table *t, struct heap *h, int columns, enum padding padding)
+enum {
+    GAP = 2,
+    WRAPPED_MIN = 24,   /* a last column that is wrapped keeps at least this width */
+    SHORTENED_MIN = 12, /* and text that is shortened */
+    PADDED_MAX = 100,   /* in plain output of PAD_RULED, longer text doesn't widen its column */
+    LIST_INDENT = 6,
+};
+
+/* ---- text ---- */
+
+static int take_character_width(struct slice *rest)
 {
-    ASSERT(columns > 0 && columns <= TABLE_COLUMNS_MAX);
-    *t = (struct table){.heap = h, .columns = columns, .padding = padding};
+    const int width = wcwidth((wchar_t)utf8_next(rest));
+
+    return width < 0 ? 1 : width;
 }
 
-/* Returns the width in characters, not counting UTF-8 continuation bytes. */
-static int cell_width(const char *text)
+int text_screen_width(struct slice printable)
 {
     int width = 0;
 
-    for (; *text; text++)
-        width += ((uint8_t)*text & 0xc0) != 0x80;
+    while (printable.len > 0 && width < INT_MAX / 2)
+        width += take_character_width(&printable);
     return width;
 }
 
-void table_cell(struct table *t, const char *text)
-{
-    const int column = t->cells.n % t->columns;
-    struct bytes safe;
-
-    /* Escape the text before measuring it, so that the widths are right and a newline in a name can't add a row. */
-    bytes_init(&safe, t->heap);
-    utf8_escape(&safe, SLICE(text), "");
-    char *cell = heap_str(t->heap, safe.len ? bytes_slice(&safe) : SLICE(""));
-    bytes_drop(&safe);
-    *vector_add(t->heap, &t->cells) = cell;
-    t->widest[column] = MAX(t->widest[column], cell_width(cell));
-}
-
-static void cell_print(const char *text, int width, const char *after, struct bytes *out)
-{
-    int blanks = width - cell_width(text);
-
-    bytes_printf(out, "%s%*s%s", text, blanks > 0 ? blanks : 0, "", after);
-}
-
-static void print_padded(const struct table *t, enum padding padding, struct bytes *out)
-{
-    int even = t->least[0];
-
-    for (int c = 0; c < t->columns; c++)
-        even = MAX(even, t->widest[c]);
-    for (int i = 0; i < t->cells.n; i++) {
-        const char *cell = t->cells.v[i];
-        const int c = i % t->columns, width = MAX(t->widest[c], 1);
-        const bool last = c == t->columns - 1, is_heading = i < t->columns;
-
-        if (padding == PAD_WIDTHS)
-            cell_print(cell, t->least[c] ? MAX(width, t->least[c]) : 0, last ? "" : " ", out);
-        else if (padding == PAD_TABS)
-            cell_print(cell, width, "\t", out);
-        else if (padding == PAD_EVEN)
-            cell_print(cell, even, last && is_heading ? "" : " ", out);
-        else
-            cell_print(cell, last ? 0 : width, last ? "" : "  ", out);
-        if (last)
-            bytes_printf(out, "\n");
-    }
-}
-
-/* ---- tables that are wider than the screen ---- */
-
-enum { LAST_COLUMN_MIN = 24, LIST_INDENT = 6 };
-
 /* The number of bytes of `text` that fit into so many columns. Breaks at the last blank if there is one. A command between backquotes stays
  * on one line even if it doesn't fit, so that it can be copied. */
-static size_t line_length(const char *text, int columns)
+static size_t line_length(struct slice text, int columns)
 {
-    size_t at = 0, blank = 0;
+    size_t blank = 0;
     int width = 0;
     bool in_command = false;
 
-    for (; text[at]; at++) {
-        width += ((uint8_t)text[at] & 0xc0) != 0x80;
+    for (struct slice rest = text; rest.len > 0;) {
+        const size_t at = text.len - rest.len;
+
+        width += take_character_width(&rest);
         if (width > columns && (blank || !in_command))
             return blank ? blank : at;
-        if (text[at] == '`')
-            in_command = !in_command && strchr(text + at + 1, '`');
-        if (text[at] == ' ' && !in_command)
+        if (text.p[at] == '`')
+            in_command = !in_command && memchr(rest.p, '`', rest.len);
+        if (text.p[at] == ' ' && !in_command)
             blank = at;
     }
-    return at;
+    return text.len;
+}
+
+static void print_wrapped(struct slice text, int indent, int columns, struct bytes *out)
+{
+    for (;;) {
+        size_t len = line_length(text, MAX(columns - indent, 8));
+
+        bytes_add(out, text.p, len);
+        len += len < text.len && text.p[len] == ' ';
+        text = slice_of(text.p + len, text.len - len);
+        if (text.len == 0)
+            return;
+        bytes_printf(out, "\n%*s", indent, "");
+    }
 }
 
 void text_print_wrapped(const char *text, int indent, int columns, struct bytes *out)
 {
-    int width = columns - indent > 8 ? columns - indent : 8;
-
-    for (;;) {
-        size_t len = line_length(text, width);
-
-        bytes_printf(out, "%.*s\n", (int)len, text);
-        text += len + (text[len] == ' ');
-        if (!*text)
-            return;
-        bytes_printf(out, "%*s", indent, "");
-    }
+    print_wrapped(SLICE(text), indent, columns, out);
+    bytes_printf(out, "\n");
 }
 
-/* Prints one line for each heading and value, and an empty line between the rows. */
-static void print_rows_as_blocks(const struct table *t, int columns, struct bytes *out)
+/* ---- collecting rows ---- */
+
+struct table_cell {
+    size_t start, len; /* in the table's text */
+    int width;
+    bool is_text;
+    bool ends_marked_row;
+};
+
+void table_init(struct table *t, struct heap *h, int n_columns, enum padding padding)
 {
-    int longest = 0;
-
-    for (int c = 0; c < t->columns; c++)
-        if (cell_width(t->cells.v[c]) > longest)
-            longest = cell_width(t->cells.v[c]);
-    for (int i = t->columns; i < t->cells.n; i++) {
-        const char *heading = t->cells.v[i % t->columns];
-
-        if (i > t->columns && i % t->columns == 0)
-            bytes_printf(out, "\n");
-        bytes_printf(out, "%s%*s", heading, longest - cell_width(heading) + 2, "");
-        text_print_wrapped(t->cells.v[i], longest + 2, columns, out);
-    }
-}
-
-static void print_last_column_wrapped(const struct table *t, int indent, int columns, struct bytes *out)
-{
-    for (int i = 0; i < t->cells.n; i++) {
-        if ((i + 1) % t->columns == 0)
-            text_print_wrapped(t->cells.v[i], indent, columns, out);
-        else
-            cell_print(t->cells.v[i], t->widest[i % t->columns], "  ", out);
-    }
-}
-
-static void print_last_column_below(const struct table *t, int columns, struct bytes *out)
-{
-    for (int i = 0; i < t->cells.n; i++) {
-        if ((i + 1) % t->columns == 0) {
-            bytes_printf(out, "\n%*s", LIST_INDENT, "");
-            text_print_wrapped(t->cells.v[i], LIST_INDENT, columns, out);
-        } else {
-            bytes_printf(out, "%s%s", i % t->columns && *t->cells.v[i] ? "  " : "", t->cells.v[i]);
-        }
-    }
-}
-
-void table_print(const struct table *t, int screen_width, struct bytes *out)
-{
-    int indent = 0; /* of the last column */
-
-    ASSERT(t->cells.n % t->columns == 0);
-    for (int c = 0; c < t->columns - 1; c++)
-        indent += t->widest[c] + 2;
-    if (screen_width == INT_MAX)
-        print_padded(t, t->padding, out);
-    else if (indent + t->widest[t->columns - 1] <= screen_width)
-        print_padded(t, PAD_BLANKS, out);
-    else if (indent + LAST_COLUMN_MIN <= screen_width)
-        print_last_column_wrapped(t, indent, screen_width, out);
-    else if (t->padding == PAD_LIST)
-        print_last_column_below(t, screen_width, out);
-    else
-        print_rows_as_blocks(t, screen_width, out);
+    ASSERT(n_columns > 0);
+    *t = (struct table){.heap = h, .n_columns = n_columns, .padding = padding};
+    t->columns = heap_alloc(h, (size_t)n_columns * sizeof(*t->columns));
+    bytes_init(&t->text, h);
 }
 
 void table_drop(struct table *t)
 {
-    for (int i = 0; i < t->cells.n; i++)
-        heap_free(t->heap, t->cells.v[i]);
+    heap_free(t->heap, t->columns);
     vector_drop(t->heap, &t->cells);
+    bytes_drop(&t->text);
+}
+
+static struct slice cell_text(const struct table *t, const struct table_cell *cell)
+{
+    return cell->len > 0 ? slice_of(t->text.p + cell->start, cell->len) : SLICE("");
+}
+
+/* Escapes the text before measuring it, so that the widths are right and a newline in a name can't add a row. */
+void table_add(struct table *t, struct slice text, enum cell_kind kind)
+{
+    struct table_column *column = &t->columns[t->cells.n % t->n_columns];
+    struct table_cell cell = {.start = t->text.len, .is_text = kind == CELL_TEXT};
+
+    utf8_escape(&t->text, text, "");
+    cell.len = t->text.len - cell.start;
+    cell.width = text_screen_width(cell_text(t, &cell));
+    *vector_add(t->heap, &t->cells) = cell;
+    column->narrowest = MAX(column->narrowest, cell.is_text ? MIN(cell.width, SHORTENED_MIN) : cell.width);
+    column->widest = MAX(column->widest, cell.width);
+    column->has_numbers |= kind == CELL_NUMBER;
+}
+
+void table_mark_row(struct table *t, const char *mark)
+{
+    t->mark = mark;
+    t->cells.v[t->cells.n - 1].ends_marked_row = true;
+}
+
+static int first_row(const struct table *t)
+{
+    return t->padding == PAD_LIST ? 0 : 1;
+}
+
+static const struct table_cell *row_cells(const struct table *t, int row)
+{
+    return &t->cells.v[row * t->n_columns];
+}
+
+int table_rows(const struct table *t)
+{
+    return t->cells.n / t->n_columns - first_row(t);
+}
+
+size_t table_memory(const struct table *t)
+{
+    return t->text.len + (size_t)t->cells.n * sizeof(*t->cells.v);
+}
+
+static void forget_rows(struct table *t)
+{
+    if (table_rows(t) <= 0)
+        return;
+    t->text.len = row_cells(t, first_row(t))->start;
+    t->cells.n = first_row(t) * t->n_columns;
+    t->has_printed = true;
+}
+
+/* ---- printing a row ---- */
+
+struct printer {
+    struct table *table;
+    struct bytes *out;
+    int screen_width;
+    enum {
+        OVERFLOW_STAYS,
+        OVERFLOW_WRAPS,
+        OVERFLOW_SHORTENS
+    } overflow; /* text that is too wide for its place */
+};
+
+/* Returns how much of `width` it has left empty. */
+static int print_shortened(struct printer *p, struct slice text, int width)
+{
+    size_t len = 0;
+    int next;
+
+    for (struct slice rest = text; rest.len > 0 && (next = take_character_width(&rest)) < width;
+         width -= next)
+        len = text.len - rest.len;
+    bytes_add(p->out, text.p, len);
+    bytes_printf(p->out, "…");
+    p->table->has_shortened = true;
+    return MAX(width - 1, 0);
+}
+
+/* Prints the cell after that many blanks, and returns how many blanks are due to fill `width`. So no line ends with blanks. A cell that is
+ * wrapped has its place at the screen's right edge. */
+static int print_cell(struct printer *p, int blanks, const struct table_cell *cell, int width)
+{
+    const struct slice text = cell_text(p->table, cell);
+    const bool overflows = cell->is_text && cell->width > width;
+
+    if (text.len == 0)
+        return blanks + width;
+    bytes_printf(p->out, "%*s", blanks, "");
+    if (overflows && p->overflow == OVERFLOW_SHORTENS)
+        return print_shortened(p, text, width);
+    if (overflows && p->overflow == OVERFLOW_WRAPS)
+        print_wrapped(text, p->screen_width - width, p->screen_width, p->out);
+    else
+        bytes_add(p->out, text.p, text.len);
+    return MAX(width - cell->width, 0);
+}
+
+static void print_side_by_side(struct printer *p, const struct table_cell *cells)
+{
+    const struct table *t = p->table;
+    int blanks = 0;
+
+    for (int c = 0; c < t->n_columns; c++) {
+        const struct table_column *column = &t->columns[c];
+        const int indent = column->has_numbers ? MAX(column->width - cells[c].width, 0) : 0;
+
+        blanks = print_cell(p, blanks + indent, &cells[c], column->width - indent) + GAP;
+    }
+    if (cells[t->n_columns - 1].ends_marked_row)
+        bytes_printf(p->out, "%*s%s", blanks, "", t->mark);
+    bytes_printf(p->out, "\n");
+}
+
+static void print_as_block(struct printer *p, const struct table_cell *cells, int heading_width)
+{
+    const struct table *t = p->table;
+
+    if (cells[t->n_columns - 1].ends_marked_row)
+        bytes_printf(p->out, "%s\n", t->mark);
+    for (int c = 0; c < t->n_columns; c++) {
+        const int blanks = print_cell(p, 0, &t->cells.v[c], heading_width) + GAP;
+
+        print_cell(p, blanks, &cells[c], p->screen_width - heading_width - GAP);
+        bytes_printf(p->out, "\n");
+    }
+}
+
+/* ---- printing all rows ---- */
+
+static void print_lines(struct printer *p, int from_row)
+{
+    for (int row = from_row; row * p->table->n_columns < p->table->cells.n; row++)
+        print_side_by_side(p, row_cells(p->table, row));
+}
+
+/* Prints one line for each heading and value, and an empty line between the rows. */
+static void print_blocks(struct printer *p, int heading_width_max)
+{
+    const struct table *t = p->table;
+    int heading_width = 0;
+
+    for (int c = 0; c < t->n_columns; c++)
+        heading_width = MAX(heading_width, MIN(t->cells.v[c].width, heading_width_max));
+    for (int row = 1; row <= table_rows(t); row++) {
+        bytes_printf(p->out, "%s", row > 1 || t->has_printed ? "\n" : "");
+        print_as_block(p, row_cells(t, row), heading_width);
+    }
+}
+
+static void print_last_column_below(struct printer *p)
+{
+    const struct table *t = p->table;
+
+    for (int i = 0; i < t->cells.n; i++) {
+        const int c = i % t->n_columns;
+
+        if (c < t->n_columns - 1) {
+            print_cell(p, c > 0 ? GAP : 0, &t->cells.v[i], t->cells.v[i].width);
+        } else {
+            bytes_printf(p->out, "\n");
+            print_cell(p, LIST_INDENT, &t->cells.v[i], p->screen_width - LIST_INDENT);
+            bytes_printf(p->out, "\n");
+        }
+    }
+}
+
+/* These formats end their lines with blanks. */
+static void print_as_kafka(const struct table *t, struct bytes *out)
+{
+    int even = t->columns[0].least;
+
+    for (int c = 0; c < t->n_columns; c++)
+        even = MAX(even, t->columns[c].widest);
+    for (int i = 0; i < t->cells.n; i++) {
+        const struct table_column *column = &t->columns[i % t->n_columns];
+        const struct slice text = cell_text(t, &t->cells.v[i]);
+        const bool is_last = (i + 1) % t->n_columns == 0, is_heading = i < t->n_columns;
+        int width = MAX(column->widest, 1);
+        const char *after = "\t";
+
+        if (t->padding == PAD_WIDTHS) {
+            width = column->least ? MAX(width, column->least) : 0;
+            after = is_last ? "" : " ";
+        } else if (t->padding == PAD_EVEN) {
+            width = even;
+            after = is_last && is_heading ? "" : " ";
+        }
+        bytes_add(out, text.p, text.len);
+        bytes_printf(out, "%*s%s%s", MAX(width - t->cells.v[i].width, 0), "", after, is_last ? "\n" : "");
+    }
+}
+
+static void print_wrapping(struct printer *p)
+{
+    struct table *t = p->table;
+    struct table_column *last = &t->columns[t->n_columns - 1];
+
+    last->width = p->screen_width;
+    for (struct table_column *column = t->columns; column < last; column++) {
+        column->width = column->widest;
+        last->width -= column->width + GAP;
+    }
+    p->overflow = OVERFLOW_WRAPS;
+    if (last->width >= MIN(last->widest, WRAPPED_MIN))
+        print_lines(p, 0);
+    else if (t->padding == PAD_LIST)
+        print_last_column_below(p);
+    else
+        print_blocks(p, INT_MAX);
+}
+
+static int limited_width(const struct table_column *column, int limit)
+{
+    return MAX(column->narrowest, MIN(column->widest, limit));
+}
+
+static bool fits_screen(const struct printer *p, int limit)
+{
+    int64_t width = p->table->mark ? (int)strlen(p->table->mark) : -GAP;
+
+    for (int c = 0; c < p->table->n_columns; c++)
+        width += limited_width(&p->table->columns[c], limit) + GAP;
+    return width <= p->screen_width;
+}
+
+/* Narrows the widest columns until the table fits. Returns true if a width has changed. */
+static bool narrow_columns(struct printer *p, int limit)
+{
+    bool has_changed = false;
+
+    while (limit > 0 && !fits_screen(p, limit))
+        limit--;
+    for (int c = 0; c < p->table->n_columns; c++) {
+        struct table_column *column = &p->table->columns[c];
+
+        has_changed |= column->width != limited_width(column, limit);
+        column->width = limited_width(column, limit);
+    }
+    return has_changed;
+}
+
+static void print_ruled_headings(struct printer *p, const char *rule)
+{
+    const struct table *t = p->table;
+
+    bytes_printf(p->out, "%s", t->has_printed ? "\n" : "");
+    print_side_by_side(p, t->cells.v);
+    for (int c = 0; c < t->n_columns; c++) {
+        bytes_printf(p->out, "%*s", c > 0 ? GAP : 0, "");
+        for (int x = 0; x < t->columns[c].width; x++)
+            bytes_printf(p->out, "%s", rule);
+    }
+    bytes_printf(p->out, "\n");
+}
+
+static void print_batch(struct printer *p)
+{
+    const bool is_screen = p->screen_width != INT_MAX, is_ruled = p->table->padding == PAD_RULED;
+
+    p->overflow = is_screen && is_ruled ? OVERFLOW_SHORTENS : OVERFLOW_STAYS;
+    if (!is_ruled || !fits_screen(p, 0)) {
+        print_blocks(p, is_screen ? p->screen_width / 3 : PADDED_MAX);
+        return;
+    }
+    if (narrow_columns(p, is_screen ? p->screen_width : PADDED_MAX) && (is_screen || !p->table->has_printed))
+        print_ruled_headings(p, is_screen ? "─" : "-");
+    print_lines(p, 1);
+}
+
+void table_print(struct table *t, int screen_width, struct bytes *out)
+{
+    struct printer p = {.table = t, .out = out, .screen_width = screen_width};
+
+    ASSERT(t->cells.n % t->n_columns == 0);
+    if (t->padding == PAD_RULED || t->padding == PAD_VERTICAL)
+        print_batch(&p);
+    else if (t->padding == PAD_BLANKS || t->padding == PAD_LIST || screen_width != INT_MAX)
+        print_wrapping(&p);
+    else
+        print_as_kafka(t, out);
+    forget_rows(t);
 }
 
 void json_bytes(struct json *j, const char *name, struct slice bytes)

@@ -1,10 +1,14 @@
 #include "tools/console/sql_format.h"
 #include "base/text/utf8.h"
-#include "tools/console/sql_table.h"
+#include "tools/cli/table.h"
+#include "tools/metadata/point.h"
+#include <limits.h>
 #include <sys/param.h>
 
 #define DELETED_COLUMN "_deleted"
 
+/* A table chooses its widths for this much at a time. */
+enum { BATCH_ROWS = 1000, BATCH_BYTES = 1 << 20 };
 /* How many bytes of a long line an error shows, and how many of them may come before its place. */
 enum { EXCERPT_MAX = 74, EXCERPT_BEFORE = 54 };
 
@@ -14,12 +18,67 @@ struct sql_formatter {
     struct bytes *out;
     struct sql_result result;
     enum sql_format format;
-    bool is_for_screen, has_headings;
-    struct sql_table *table;
+    int screen_width;
+    bool has_headings;
+    struct table table; /* it has no columns for JSON and CSV */
     struct arena arena;
     const char **json_names;
     struct bytes line, field;
 };
+
+void sql_print_cell(struct bytes *out, const struct sql_value *value, const struct sql_type *type)
+{
+    if (value->kind >= SQL_ARRAY)
+        sql_value_print_json(&(struct json){.out = out}, NULL, value, type);
+    else if (value->kind != SQL_NULL)
+        sql_value_print(out, value, type);
+}
+
+/* ---- tables ---- */
+
+static void begin_table(struct sql_formatter *f)
+{
+    table_init(&f->table, f->out->heap, f->result.n_columns,
+               f->format == SQL_FORMAT_VERTICAL ? PAD_VERTICAL : PAD_RULED);
+    for (int i = 0; i < f->result.n_columns; i++)
+        table_cell(&f->table, f->result.columns[i].name);
+}
+
+static void print_table(struct sql_formatter *f)
+{
+    table_print(&f->table, f->screen_width > 0 ? f->screen_width : INT_MAX, f->out);
+}
+
+static void add_table_cell(struct sql_formatter *f, const struct sql_value *value,
+                           const struct sql_result_column *column)
+{
+    const bool is_time = value->kind == SQL_DATE || value->kind == SQL_TIME || value->kind == SQL_TIMESTAMP;
+    char date[META_TIME_LEN + 1];
+
+    if (value->kind == SQL_NULL) {
+        table_add(&f->table, SLICE("NULL"), CELL_WHOLE);
+    } else if (column->is_time && value->kind == SQL_BIGINT &&
+               strlen(meta_format_time(value->integer, date)) == META_TIME_LEN) {
+        table_add(&f->table, SLICE(date), CELL_WHOLE);
+    } else {
+        f->field.len = 0;
+        sql_print_cell(&f->field, value, column->type);
+        table_add(&f->table, bytes_slice(&f->field),
+                  sql_kind_is_number(value->kind) ? CELL_NUMBER
+                  : is_time                       ? CELL_WHOLE
+                                                  : CELL_TEXT);
+    }
+}
+
+static void add_table_row(struct sql_formatter *f, const struct sql_row *row)
+{
+    for (int i = 0; i < f->result.n_columns; i++)
+        add_table_cell(f, &row->values[i], &f->result.columns[i]);
+    if (row->is_deleted)
+        table_mark_row(&f->table, "(deleted)");
+    if (table_rows(&f->table) == BATCH_ROWS || table_memory(&f->table) >= BATCH_BYTES)
+        print_table(f);
+}
 
 /* ---- results ---- */
 
@@ -47,21 +106,21 @@ struct sql_formatter *sql_formatter_new(struct bytes *out, const struct sql_resu
 {
     struct sql_formatter *f = heap_alloc(out->heap, sizeof(*f));
 
-    *f = (struct sql_formatter){
-        .out = out, .result = *result, .format = format, .is_for_screen = screen_width > 0};
+    *f =
+        (struct sql_formatter){.out = out, .result = *result, .format = format, .screen_width = screen_width};
     arena_init(&f->arena, out->heap, SIZE_MAX);
     bytes_init(&f->line, out->heap);
     bytes_init(&f->field, out->heap);
     if (format == SQL_FORMAT_JSON)
         choose_json_names(f);
     else if (format != SQL_FORMAT_CSV)
-        f->table = sql_table_new(out, result, screen_width, format == SQL_FORMAT_VERTICAL);
+        begin_table(f);
     return f;
 }
 
 static void end_line(struct sql_formatter *f)
 {
-    if (f->format == SQL_FORMAT_CSV && !f->is_for_screen)
+    if (f->format == SQL_FORMAT_CSV && f->screen_width == 0)
         bytes_add(f->out, f->line.p, f->line.len);
     else
         utf8_escape(f->out, bytes_slice(&f->line), "");
@@ -130,8 +189,8 @@ static void print_csv_row(struct sql_formatter *f, const struct sql_row *row)
 
 void sql_formatter_add(struct sql_formatter *f, const struct sql_row *row)
 {
-    if (f->table)
-        sql_table_add(f->table, row);
+    if (f->table.columns)
+        add_table_row(f, row);
     else if (f->format == SQL_FORMAT_JSON)
         print_json_row(f, row);
     else
@@ -140,13 +199,18 @@ void sql_formatter_add(struct sql_formatter *f, const struct sql_row *row)
 
 void sql_formatter_flush(struct sql_formatter *f)
 {
-    if (f->table)
-        sql_table_flush(f->table);
+    if (f->table.columns && table_rows(&f->table) > 0)
+        print_table(f);
 }
 
 bool sql_formatter_end(struct sql_formatter *f)
 {
-    bool has_shortened = f->table && sql_table_end(f->table);
+    if (f->table.columns) {
+        print_table(f);
+        table_drop(&f->table);
+    }
+
+    const bool has_shortened = f->table.has_shortened;
 
     if (f->format == SQL_FORMAT_CSV && !f->has_headings)
         print_csv_headings(f);

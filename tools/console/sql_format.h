@@ -1,5 +1,6 @@
 /* The text of the results and errors of `weir sql`.
  *
+ * Tables: see PAD_RULED in tools/cli/table.h. Only text is shortened, and only to fit a screen; numbers and times stay whole.
  * JSON:   one object in a line for each row. A repeated name gets its column's number, as in "key:2". A deleted row has "_deleted":true.
  * CSV:    RFC 4180 with headings, and LF between lines. A push query of a table has a last column _deleted.
  * Always: control characters are escaped, except in CSV that goes to a file. */
@@ -18,6 +19,9 @@ void sql_formatter_add(struct sql_formatter *f, const struct sql_row *row);
 /* Prints the rows that a table holds back to choose its widths. */
 void sql_formatter_flush(struct sql_formatter *f);
 bool sql_formatter_end(struct sql_formatter *f); /* frees it; true if any text was shortened */
+
+/* Appends a value as CAST(… AS STRING) gives it, but an ARRAY, MAP or STRUCT as JSON, and NULL as nothing. */
+void sql_print_cell(struct bytes *out, const struct sql_value *value, const struct sql_type *type);
 
 /* Appends the message, and the line of `text` in which the error is, with marks below its place. path NULL: the text is from no file. */
 void sql_format_error(struct bytes *out, const struct sql_error *e, struct slice text, const char *path);

@@ -1,9 +1,9 @@
-/* Tests the text of results and errors (tools/console/sql_format.h and sql_table.h). */
+/* Tests the text of results and errors (tools/console/sql_format.h, on tools/cli/table.h). */
 #include "base/text/text.h"
 #include "base/text/utf8.h"
 #include "tests/check.h"
+#include "tools/cli/table.h"
 #include "tools/console/sql_format.h"
-#include "tools/console/sql_table.h"
 #include <locale.h>
 #include <math.h>
 #include <stdio.h>

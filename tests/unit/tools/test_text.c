@@ -37,8 +37,8 @@ TEST(table, columns_have_a_minimum_width)
 
     bytes_init(&out, h);
     table_init(&t, h, 3, PAD_WIDTHS);
-    t.least[0] = 3;
-    t.least[1] = 2;
+    t.columns[0].least = 3;
+    t.columns[1].least = 2;
     for (const char *const *cell = (const char *const[]){"é", "long", "x", "a", "b", "y", NULL}; *cell;
          cell++)
         table_cell(&t, *cell);

@@ -1,8 +1,8 @@
 #include "tools/console/program/line_editor.h"
 #include "base/text/text.h"
 #include "base/text/utf8.h"
+#include "tools/cli/table.h"
 #include "tools/console/program/console.h"
-#include "tools/console/sql_table.h"
 #include <fcntl.h>
 #include <histedit.h>
 #include <poll.h>

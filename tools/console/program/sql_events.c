@@ -1,6 +1,6 @@
 #include "tools/console/program/sql_events.h"
 #include "base/containers/list.h"
-#include "tools/console/sql_table.h"
+#include "tools/console/sql_format.h"
 #include <inttypes.h>
 
 #define SAFE_INTEGER_MAX ((INT64_C(1) << 53) - 1) /* JavaScript rounds larger numbers */

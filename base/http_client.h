@@ -42,7 +42,7 @@ struct http_call {
     struct http_tls tls;
     bool uses_proxy;    /* as the variables https_proxy, http_proxy and no_proxy say */
     bool never_repeats; /* otherwise it is sent again if a kept connection closes without a response */
-    int timeout_ms;     /* for connecting, and for a silence after that */
+    int timeout_ms;     /* for connecting, and for a silence after that. 0: only TCP notices a dead server */
     int total_ms;       /* 0: no limit */
     size_t body_max;
     /* Any thread may set it. The call ends within HTTP_CANCEL_MS, or without a session after its lookup of a name. */

@@ -45,12 +45,6 @@ void sql_engine_reset(struct sql_engine *engine, struct sql_caller *caller)
     engine->session.caller = caller;
 }
 
-void sql_engine_set_read_only(struct sql_engine *engine, bool read_only)
-{
-    engine->session.options.read_only = read_only;
-    engine->session.is_private = read_only || engine->session.options.is_headless;
-}
-
 struct sql_catalog *sql_engine_catalog(struct sql_engine *engine)
 {
     return engine->session.catalog;
@@ -108,14 +102,8 @@ static bool run_query(struct sql_run *r)
 
 static bool run_assignment(struct sql_run *r)
 {
-    const struct sql_statement *s = r->statement;
-    const char *name = s->name.written ? s->name.written : s->name.text;
-    struct sql_session *session = r->session;
-    const bool ok = s->kind == SQL_STATEMENT_SET
-                        ? sql_settings_put(session->heap, &session->settings, name, s->value, r->e)
-                        : sql_variables_put(session->heap, &session->variables, name, s->value, r->e);
-
-    return ok || sql_fail_at_name(r, "%s", r->e->message);
+    return sql_run_assignment(r->session->heap, &r->session->settings, &r->session->variables, r->statement,
+                              r->e);
 }
 
 static bool refuse_script(struct sql_run *r)
@@ -153,17 +141,12 @@ const struct sql_statement *sql_engine_parse(struct sql_engine *engine, struct a
                                              struct sql_error *e)
 {
     struct sql_session *session = &engine->session;
-    const char *substitutes = properties_get(&session->settings, "ksql.variable.substitution.enable");
-    const struct slice plain = substitutes && strcmp(substitutes, "false") == 0
-                                   ? text
-                                   : sql_substitute(a, text, &session->variables);
+    const struct slice plain = sql_variables_replace(a, text, &session->settings, &session->variables, e);
     const struct sql_statement *s;
     struct sql_error failure;
 
-    if (text.p && !plain.p) {
-        sql_fail_at(e, text, "with its variables, this statement is too long");
+    if (text.p && !plain.p)
         return NULL;
-    }
     if ((s = sql_parse(a, plain, NULL, e)))
         return s;
     if (!sql_session_refresh(session, &failure)) {

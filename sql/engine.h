@@ -30,7 +30,6 @@ bool sql_engine_define(struct sql_engine *engine, const char *name, const char *
 
 /* Forgets all settings and variables. The next statements are the caller's. NULL: only the cluster checks rights. */
 void sql_engine_reset(struct sql_engine *engine, struct sql_caller *caller);
-void sql_engine_set_read_only(struct sql_engine *engine, bool read_only);
 /* Parses a result of sql_take_statement() with the variables and the types of CREATE TYPE. If it has variables, places point into a copy. */
 const struct sql_statement *sql_engine_parse(struct sql_engine *engine, struct arena *a, struct slice text,
                                              struct sql_error *e);

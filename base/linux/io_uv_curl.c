@@ -291,6 +291,7 @@ static void set_options(struct transfer *t)
     SET(t, CURLOPT_CONNECTTIMEOUT_MS, (long)call->timeout_ms);
     SET(t, CURLOPT_LOW_SPEED_LIMIT, 1L);
     SET(t, CURLOPT_LOW_SPEED_TIME, (call->timeout_ms + 999L) / 1000);
+    SET(t, CURLOPT_TCP_KEEPALIVE, (long)(call->timeout_ms == 0));
     SET(t, CURLOPT_TIMEOUT_MS, (long)call->total_ms);
     SET(t, CURLOPT_ERRORBUFFER, call->why);
     SET(t, CURLOPT_HEADERFUNCTION, on_header);

@@ -1,4 +1,5 @@
-/* Clients' classes require some members that mean nothing here, such as the tasks of Kafka Streams. Those are written empty. */
+/* Clients' classes require some members that mean nothing here, such as the tasks of Kafka Streams. Those are written empty.
+ * Clients ignore the members that weir adds; docs/sql-server.md lists them. */
 #include "sql/server/entities.h"
 #include "sql/server/rest.h"
 #include "sql/service/status.h"
@@ -41,6 +42,8 @@ static void write_schema(struct json *j, const char *name, const struct sql_type
     } else {
         json_str(j, "fields", NULL);
     }
+    if (type->key && type->key->kind != SQL_STRING)
+        write_schema(j, "keySchema", type->key);
     write_schema(j, "memberSchema", type->element);
     if (type->kind == SQL_DECIMAL) {
         json_open(j, "parameters", '{');
@@ -63,13 +66,18 @@ static void write_column(struct json *j, const struct sql_column *column)
     json_close(j, '}');
 }
 
-static void write_fields(struct json *j, const struct sql_columns *columns, enum sql_window_kind window)
+static void write_window(struct json *j, enum sql_window_kind window)
 {
     static const char *const windows[] = {[SQL_WINDOW_TUMBLING] = "TUMBLING",
                                           [SQL_WINDOW_HOPPING] = "HOPPING",
                                           [SQL_WINDOW_SESSION] = "SESSION"};
 
     json_str(j, "windowType", windows[window]);
+}
+
+static void write_fields(struct json *j, const struct sql_columns *columns, enum sql_window_kind window)
+{
+    write_window(j, window);
     json_open(j, "fields", '[');
     for (int i = 0; i < columns->n; i++)
         write_column(j, &columns->v[i]);
@@ -106,6 +114,11 @@ static void write_query_state(const struct sql_entity *x, const struct sql_store
     json_close(j, ']');
     json_str(j, "creator", query->definition->creator);
     json_int(j, "lag", report->lag);
+    json_int(j, "recordsRead", report->counts.read);
+    json_int(j, "recordsWritten", report->counts.written);
+    json_int(j, "recordsSkipped", report->counts.skipped);
+    json_int(j, "recordsLate", report->counts.late);
+    json_int(j, "expressionErrors", report->counts.failed);
 }
 
 static void write_queries(const struct sql_entity *x, const char *name,
@@ -205,6 +218,7 @@ static void write_source_details(const struct sql_entity *x, const struct sql_so
     json_int(j, "partitions", info->topic.partitions);
     json_int(j, "replication", info->topic.replicas);
     write_statement(x, "statement", info->stored.text);
+    json_str(j, "creator", info->stored.creator);
     json_open(j, "sourceConstraints", '[');
     for (int i = 0; i < info->readers.n; i++)
         json_str(j, NULL, info->readers.v[i].definition->sink->name);
@@ -227,10 +241,13 @@ static void write_source(const struct sql_entity *x, const char *name, const str
     json_str(j, "topic", source->topic);
     json_str(j, "keyFormat", sql_serde_name(source->key.kind));
     json_str(j, "valueFormat", sql_serde_name(source->value.kind));
-    if (x->statement->kind == SQL_STATEMENT_DESCRIBE || x->statement->is_extended)
+    if (x->statement->kind == SQL_STATEMENT_DESCRIBE || x->statement->is_extended) {
         write_source_details(x, info);
-    else
+    } else {
         json_bool(j, "isWindowed", source->window.kind != SQL_WINDOW_NONE);
+        if (source->window.kind != SQL_WINDOW_NONE)
+            write_window(j, source->window.kind);
+    }
     json_close(j, '}');
 }
 
@@ -261,6 +278,7 @@ static void write_function_summary(struct json *j, const struct sql_function *f)
              : f->kind == SQL_FUNCTION_TABLE   ? "TABLE"
                                                : "SCALAR");
     json_str(j, "category", f->category);
+    json_str(j, "usage", f->usage);
 }
 
 void sql_entity_write_function(const struct sql_entity *x)

@@ -134,15 +134,15 @@ void sql_rest_ksql(struct sql_job *job)
     struct bytes entities = {.heap = job->arena.heap};
     struct script s = {
         .output = {.progress = on_progress, .notice = add_warning}, .job = job, .entities.out = &entities};
-    struct sql_rest_arguments arguments;
+    struct slice statements;
     struct slice text;
     struct sql_error e;
 
-    if (!sql_rest_read_arguments(job, &arguments))
+    if (!sql_rest_read_arguments(job, &statements))
         return;
     arena_init(&s.arena, entities.heap, SIZE_MAX);
     do
-        text = sql_take_statement(&arguments.text);
+        text = sql_take_statement(&statements);
     while (text.p && run_statement(&s, text, &e));
     if (text.p) {
         struct sql_rest_error error = sql_rest_describe_error(job, &e, text);

@@ -68,6 +68,8 @@ static void on_begin(struct sql_output *o, const struct sql_result *result)
     json_str(&j, "queryId", r->layout->has_envelopes || result->is_continuous ? r->job->id : NULL);
     if (r->layout->has_envelopes) {
         write_schema(&j, &r->job->arena, result);
+        if (result->is_table)
+            json_bool(&j, "isTable", true);
         return;
     }
     json_open(&j, "columnNames", '[');
@@ -240,13 +242,13 @@ static const struct sql_statement *parse_query(struct sql_job *job, struct slice
 
 static void serve_query(struct sql_job *job, const struct layout *layout)
 {
-    struct sql_rest_arguments arguments;
+    struct slice statements;
     struct sql_error e;
 
-    if (!sql_rest_read_arguments(job, &arguments))
+    if (!sql_rest_read_arguments(job, &statements))
         return;
-    const struct slice text = sql_take_statement(&arguments.text);
-    const struct sql_statement *statement = parse_query(job, text, arguments.text, &e);
+    const struct slice text = sql_take_statement(&statements);
+    const struct sql_statement *statement = parse_query(job, text, statements, &e);
 
     if (!statement)
         sql_rest_fail(job, sql_rest_describe_error(job, &e, text));

@@ -110,7 +110,7 @@ static bool catch_up(struct sql_job *job, int64_t version)
 }
 
 /* The older and the newer endpoints name their arguments differently, and their documents mix the names up. So both count everywhere. */
-bool sql_rest_read_arguments(struct sql_job *job, struct sql_rest_arguments *out)
+bool sql_rest_read_arguments(struct sql_job *job, struct slice *statements)
 {
     struct doc_outcome outcome;
     struct arena scratch; /* a push query keeps the job's arena, and a tree is far larger than its text */
@@ -127,9 +127,7 @@ bool sql_rest_read_arguments(struct sql_job *job, struct sql_rest_arguments *out
                     apply_map(job, body, "properties", sql_engine_set, &e) &&
                     apply_map(job, body, "sessionVariables", sql_engine_define, &e);
 
-    out->text = arena_copy(&job->arena, SLICE(text ?: ""));
-    out->kept = arena_copy(&job->arena, SLICE(doc_str(doc_get(body, "kept")) ?: ""));
-    out->read_only = doc_is(doc_get(body, "readOnly"), DOC_TRUE);
+    *statements = arena_copy(&job->arena, SLICE(text ?: ""));
     arena_drop(&scratch);
     return ok ? catch_up(job, version) : sql_rest_fail(job, sql_rest_describe_error(job, &e, SLICE_NULL));
 }

@@ -29,14 +29,8 @@ void sql_rest_write_error(struct json *j, const char *name, struct sql_rest_erro
 /* Makes it the response; returns false. */
 bool sql_rest_fail(struct sql_job *job, struct sql_rest_error error);
 
-struct sql_rest_arguments {
-    struct slice text;
-    /* Only `weir sql --server` sends these. */
-    struct slice kept;
-    bool read_only;
-};
 /* Gives the engine the request's settings and variables, and the catalog that it asks for. False: the response has an error. */
-bool sql_rest_read_arguments(struct sql_job *job, struct sql_rest_arguments *out);
+bool sql_rest_read_arguments(struct sql_job *job, struct slice *statements);
 const char *sql_rest_statement_text(struct arena *a, struct slice text); /* with its semicolon */
 
 void sql_rest_ksql(struct sql_job *job);

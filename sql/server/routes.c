@@ -4,7 +4,6 @@
 #include "base/text/text.h"
 #include "base/version.h"
 #include "sql/server/commands.h"
-#include "sql/server/remote.h"
 #include "sql/server/rest.h"
 
 enum { CONNS_MAX = 1024, HEAD_MAX = 16 << 10, BODY_MAX = 1 << 20 };
@@ -173,7 +172,6 @@ static const struct http_route table[] = {
     {"POST", "/query", JOB(BODY_MAX, sql_rest_query, .ends_with_client = true)},
     {"POST", "/query-stream", JOB(BODY_MAX, sql_rest_query_stream, .ends_with_client = true)},
     {"POST", "/close-query", JOB(BODY_MAX, sql_rest_close_query)},
-    {"POST", SQL_REMOTE_PATH, JOB(BODY_MAX, sql_remote_serve, .ends_with_client = true)},
     {0},
 };
 /* clang-format on */

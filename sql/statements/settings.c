@@ -2,6 +2,7 @@
 #include "sql/statements/settings.h"
 #include "base/text/text.h"
 #include "metadata/topic_name.h"
+#include "sql/syntax/parse.h"
 #include <fnmatch.h>
 
 enum { VARIABLES_MAX = 1000, NAME_BYTES_MAX = 255, ALL_VALUES_MIB = 1 };
@@ -153,6 +154,30 @@ bool sql_variables_put(struct heap *heap, struct properties *variables, const ch
                         VARIABLES_MAX, NAME_BYTES_MAX, ALL_VALUES_MIB);
     put(heap, variables, name, value ? SLICE(value) : SLICE_NULL);
     return true;
+}
+
+bool sql_run_assignment(struct heap *heap, struct properties *settings, struct properties *variables,
+                        const struct sql_statement *s, struct sql_error *e)
+{
+    const char *name = s->name.written ? s->name.written : s->name.text;
+    const bool ok = s->kind == SQL_STATEMENT_SET ? sql_settings_put(heap, settings, name, s->value, e)
+                                                 : sql_variables_put(heap, variables, name, s->value, e);
+
+    if (!ok)
+        e->place = s->name.place;
+    return ok;
+}
+
+struct slice sql_variables_replace(struct arena *a, struct slice text, const struct properties *settings,
+                                   const struct properties *variables, struct sql_error *e)
+{
+    const char *substitutes = properties_get(settings, "ksql.variable.substitution.enable");
+    const struct slice plain =
+        substitutes && strcmp(substitutes, "false") == 0 ? text : sql_substitute(a, text, variables);
+
+    if (!plain.p)
+        sql_fail_at(e, text, "with its variables, this statement is too long");
+    return plain;
 }
 
 struct properties sql_settings_with_defaults(struct arena *a, const struct properties *settings)

@@ -20,12 +20,13 @@ struct sql_result {
 
 struct sql_row {
     const struct sql_value *values; /* one for each column */
-    struct slice group; /* with `is_table`: bytes that name the row that this one replaces. Else null */
-    bool is_deleted;    /* a tombstone: only the columns of the key have values */
+    /* With `is_table`: bytes that name the row that this one replaces. Else null, and also in rows from a server. */
+    struct slice group;
+    bool is_deleted; /* a tombstone: only the columns of the key have values */
 };
 
 struct sql_progress {
-    int64_t records; /* read so far */
+    int64_t records; /* read so far; -1: a server doesn't tell */
     int64_t total;   /* an estimate; -1: a push query has caught up */
 };
 

@@ -14,6 +14,7 @@ from harness.cleanup import at_end
 from harness.node import WEIR, weir
 from harness.process import run
 from harness.wait import LIMIT, until
+from sql.rest import Server
 from sql.support import ENDLESS, RunningQuery, create_topic, error_of, produce, query
 
 CONTINUOUS = "SELECT id FROM shop-orders EMIT CHANGES"
@@ -199,6 +200,18 @@ def test_ctrl_c_ends_the_query_and_never_the_program(broker, topic):
         prompt.type(CTRL_C)
     assert '{"N":1}' in prompt.type("SELECT 1 AS n;\n")
     prompt.leave()
+
+
+def test_tab_and_ctrl_c_work_through_a_server(shop, tmp_path):
+    server = Server(tmp_path, shop)
+    prompt = Prompt(shop, "--json", "--server", server.url)
+    assert '{"status":"paid"}' in prompt.type("sel\to.sta fro\tshop-\to lim\t1;" + CTRL_A + CTRL_F * len("select o.sta") + "\t\n")
+    prompt.type(f"{CONTINUOUS};\n", '{"id":20}')
+    assert "(2 rows in " in prompt.type(CTRL_C)
+    prompt.type(f"SELECT COUNT(*) FROM {ENDLESS};\n", "Ctrl-C ends the query")
+    assert "interrupted" in prompt.type(CTRL_C)
+    prompt.leave()
+    server.stop()
 
 
 def test_the_prompt_takes_the_terminal_back_as_after_ctrl_z_and_fg(broker):

@@ -266,6 +266,46 @@ def test_the_command_prints_the_same_through_a_server(broker, server):
     assert (remote.stdout, remote.stderr) == (local.stdout, local.stderr) and "MISSING" in local.stderr.upper()
 
 
+def test_the_command_reads_every_type_from_a_server(broker, server):
+    sql = r"""SELECT TRUE, 9007199254740993, CAST(-0.05 AS DECIMAL(38, 20)), 0.1e0 + 0.2e0, 1e0 / 0, -1e0 / 0, 0e0 / 0, ' a"\\é ', '',
+                  FROM_BYTES(TO_BYTES('610062', 'hex'), 'utf8'), TO_BYTES('00fe', 'hex'), TO_BYTES('', 'hex'), FROM_DAYS(1),
+                  FROM_DAYS(-800000), CAST('10:00' AS TIME), FROM_UNIXTIME(1500), FROM_UNIXTIME(9223372036854775807),
+                  FROM_UNIXTIME(-9223372036854775807), ARRAY[NULL], MAP(2 := 'b', 1 := NULL), MAP(ARRAY[1] := 2), STRUCT(),
+                  ARRAY[STRUCT(`key` := 1, `a``,b` := ARRAY[MAP('z' := 1.5, 'a' := 2.5)])] AS `NULL, KEY`;"""
+    for form in ("--vertical", "--json", "--csv"):
+        assert broker.weir("sql", form, "--server", server.url, sql).stdout == broker.weir("sql", form, sql).stdout
+
+
+def test_the_command_lists_the_same_through_a_server(broker, tmp_path):
+    server = Server(tmp_path, broker, "--service-id", "lists")
+    Caller(server).ksql("""CREATE TYPE prices AS MAP<INT, ARRAY<STRUCT<amount DECIMAL(5, 2)>>>;
+        CREATE STREAM sales (shop STRING KEY, total INT, trace BYTES HEADER('trace')) WITH (kafka_topic='orders', value_format='JSON');
+        CREATE TABLE hourly AS SELECT shop, SUM(total) AS total FROM sales WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY shop;""")
+    until("it has read all", lambda: query(broker, "SHOW QUERIES EXTENDED", "--server", server.url)[0]["read"] == 3)
+    sql = f"""SET 'cache.max.bytes.buffering' = '0'; DEFINE x = 'y'; SHOW PROPERTIES; SHOW VARIABLES; SHOW TYPES; SHOW TOPICS;
+        SHOW FUNCTIONS; DESCRIBE FUNCTION abs; SHOW STREAMS; SHOW TABLES; SHOW STREAMS EXTENDED; SHOW TABLES EXTENDED; DESCRIBE sales;
+        DESCRIBE hourly EXTENDED; SHOW QUERIES; SHOW QUERIES EXTENDED; EXPLAIN SELECT total FROM sales; DROP TYPE IF EXISTS nothing;
+        SELECT * FROM hourly EMIT CHANGES LIMIT 0;
+        SELECT 'é',
+            'é', missing FROM sales"""
+    local, remote = (broker.weir("sql --csv", flags, sql, code=1) for flags in ("--service-id=lists", f"--server={server.url}"))
+    assert (remote.stdout, remote.stderr) == (local.stdout, local.stderr) and "_deleted" in local.stdout
+    [listed] = query(broker, "SHOW QUERIES", "--server", server.url)
+    assert query(broker, f"EXPLAIN {listed['query']}", "--server", server.url)[0] == listed
+    server.stop()
+
+
+def test_the_command_prints_a_topic_through_a_server(broker, server):
+    assert query(broker, "PRINT 'orders' FROM BEGINNING LIMIT 1", "--server", server.url) == [
+        {"record": 'rowtime: 2023/11/14 22:13:20.123 Z, key: a, value: {"total": 1}, partition: 0'}]
+
+
+def test_no_variable_gets_a_change_past_read_only(broker, server):
+    for value, sql in (("DROP", "${x} STREAM orders"), ("TOPICS; DROP STREAM orders", "SHOW ${x}"), ("; DROP", "${x} STREAM orders")):
+        error_of(broker, sql, "--server", server.url, "--read-only", "-d", f"x={value}")
+    assert "ORDERS" in [row["stream"] for row in query(broker, "SHOW STREAMS", "--server", server.url, "--read-only")]
+
+
 def test_the_command_keeps_its_session_and_its_flags(broker, server, tmp_path):
     assert query(broker, "SELECT ${x} AS x", "--server", server.url, "-i", "DEFINE x = '7'") == [{"X": 7}]
     assert query(broker, "SELECT '${y}' AS y", "--server", server.url, "-i", "DEFINE x = '7'; DEFINE y = '$${x}'") == [{"Y": "${x}"}]

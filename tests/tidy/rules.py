@@ -20,7 +20,7 @@ ORDER = {
     "broker/services/share": "state leader|group",
     "broker/services/registry": "state calls rest|validation .",
     "tools": "cli client node admin groups reassign schemas health roll dump metadata backup migrate lab ui console .",
-    "sql": "common types syntax functions expression formats once|flow running catalog service flink statements . server",
+    "sql": "common types syntax functions expression formats once|flow running catalog service flink statements . server|client",
 }
 # What the order would allow, but these files may not include: why.
 WALLS = [(r"broker/(data|services)/.*", r"broker/control/.*", "the data plane includes nothing of the control plane"),

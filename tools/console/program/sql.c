@@ -110,12 +110,11 @@ static bool define_variables(struct sql_shell *shell)
 
     for (int i = 0; i < list->n; i++) {
         if (!property_split(&c->arena, list->list[i], &variable) ||
-            (shell->engine && !sql_engine_define(shell->engine, variable.name, variable.value, &e))) {
+            !(shell->client ? sql_client_define(shell->client, variable.name, variable.value, &e)
+                            : sql_engine_define(shell->engine, variable.name, variable.value, &e))) {
             console_usage(c, "%s", e.message);
             return false;
         }
-        if (shell->remote)
-            *vector_add(&c->arena, &shell->remote->variables) = variable;
     }
     return true;
 }

@@ -102,7 +102,7 @@ static bool read_access(struct tool *t, struct http_call *access)
     const struct sasl_login *login = client_security_login(t->options.security);
     const int len = (int)strlen(url);
 
-    access->url = arena_printf(&t->arena, "%.*s" SQL_REMOTE_PATH, len - (url[len - 1] == '/'), url);
+    access->url = arena_printf(&t->arena, "%.*s", len - (url[len - 1] == '/'), url);
     if (tls)
         tls_context_export(tls, &t->arena, &access->tls);
     if (!login)
@@ -119,18 +119,18 @@ static bool read_access(struct tool *t, struct http_call *access)
 int sql_shell_use_server(struct sql_shell *shell, int (*run)(struct sql_shell *shell))
 {
     struct console *c = shell->console;
-    struct sql_remote remote = {.read_only = flag_given(&c->flags, "read-only"),
-                                .is_interrupted = console_is_interrupted,
-                                .kept.heap = c->heap};
+    struct sql_client client = {.heap = c->heap,
+                                .read_only = flag_given(&c->flags, "read-only"),
+                                .is_interrupted = console_is_interrupted};
     struct tool tool;
 
     console_tool_open(c, &tool, false);
-    remote.io = tool.io;
-    shell->remote = &remote;
-    const int code = read_access(&tool, &remote.access) ? run(shell) : tool.exit;
+    client.io = tool.io;
+    shell->client = &client;
+    const int code = read_access(&tool, &client.access) ? run(shell) : tool.exit;
 
-    shell->remote = NULL;
-    bytes_drop(&remote.kept);
+    shell->client = NULL;
+    sql_client_drop(&client);
     console_tool_close(&tool, code);
     return code;
 }

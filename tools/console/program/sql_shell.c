@@ -46,8 +46,10 @@ static void draw_progress(struct printer *p, const struct sql_progress *progress
     else if (progress->total > 0)
         snprintf(state, sizeof(state), " (%d%%)",
                  (int)MIN(100, 100.0 * (double)progress->records / (double)progress->total));
-    int len = snprintf(line, sizeof(line), "%" PRId64 " record%s read%s; Ctrl-C ends the query",
-                       progress->records, progress->records == 1 ? "" : "s", state);
+    int len = progress->records < 0
+                  ? snprintf(line, sizeof(line), "waiting for the server; Ctrl-C ends the query")
+                  : snprintf(line, sizeof(line), "%" PRId64 " record%s read%s; Ctrl-C ends the query",
+                             progress->records, progress->records == 1 ? "" : "s", state);
     p->progress_len = MIN(MAX(p->progress_len, len), MAX(room, 1));
     fprintf(stderr, "\r%-*.*s", p->progress_len, p->progress_len, line);
 }
@@ -178,7 +180,7 @@ bool sql_shell_execute(struct sql_shell *shell, struct slice text, struct sql_ou
 {
     if (shell->is_for_flink)
         return print_for_flink(shell, text, output, e);
-    return shell->remote ? sql_remote_run(shell->remote, text, output, e)
+    return shell->client ? sql_client_run(shell->client, text, output, e)
                          : sql_engine_run(shell->engine, text, output, e);
 }
 
@@ -201,7 +203,7 @@ static int run_text(struct sql_shell *shell, struct slice text, const char *path
     bytes_drop(&p.notices);
     erase_progress(&p);
     if (ok ||
-        (shell->remote ? shell->remote->stopped_normally : sql_engine_stopped_normally(shell->engine))) {
+        (shell->client ? shell->client->stopped_normally : sql_engine_stopped_normally(shell->engine))) {
         print_summary(&p);
         return EXIT_OK;
     }

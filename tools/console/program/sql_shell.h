@@ -1,14 +1,14 @@
 /* Runs statements for `weir sql`, and shows what they give: results on stdout; progress, notices and errors on stderr. */
 #pragma once
+#include "sql/client/client.h"
 #include "sql/engine.h"
-#include "sql/server/remote.h"
 #include "tools/console/program/console.h"
 #include "tools/console/sql_format.h"
 
 struct sql_shell {
     struct console *console;
     struct sql_engine *engine;
-    struct sql_remote *remote; /* with --server, in place of the engine */
+    struct sql_client *client; /* with --server, in place of the engine */
     bool is_for_flink;
     enum sql_format format;
     bool at_prompt;

@@ -1,6 +1,7 @@
 /* PRINT: a topic's records as text, or else as hexadecimal digits. */
 #include "sql/formats/codec.h"
 #include "sql/statements/statements.h"
+#include <stdio.h>
 
 enum { PROGRESS_MS = 100 };
 

@@ -4,6 +4,7 @@
 #include "sql/once/cache.h"
 #include "sql/statements/statements.h"
 #include "sql/syntax/parse.h"
+#include <stdlib.h>
 #include <sys/param.h>
 
 /* ---- upgrades ---- */

@@ -7,6 +7,7 @@
 import argparse
 import json
 import re
+import runpy
 import subprocess
 import sys
 import textwrap
@@ -263,13 +264,16 @@ def settings_page(settings):
 
 def compatibility_page():
     """The page as it is, with a new table of APIs at its end."""
-    schemas = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "proto/schema").glob("*.msg"))
-    keys = sorted((int(key), name) for name, key in re.findall(r"(?m)^api (\w+) key=(\d+)", schemas))
-    handlers = re.findall(r"(?m)^X\((\w+), (\d+), (\d+), (\w+)", (ROOT / "broker/api/handlers.def").read_text(encoding="utf-8"))
-    served = {name: (low if low == high else f"{low}–{high}", LISTENERS[on]) for name, low, high, on in handlers}
-    rows = [(str(key), name, *served[name]) for key, name in keys if name in served and key < OWN_API_FIRST]
-    missing = ", ".join(name for _, name in keys if name not in served)
-    own = ", ".join(name for key, name in keys if key >= OWN_API_FIRST)
+    generator = runpy.run_path(str(ROOT / "proto/gen.py"))
+    schema = generator["Schema"]()
+    for path in (ROOT / "proto/schema").glob("*.msg"):
+        schema.read(path)
+    apis = sorted((int(api["key"]), api["name"], generator["stable_versions"](api)) for api in schema.apis)
+    served = dict(re.findall(r"(?m)^X\((\w+), (\w+)", (ROOT / "broker/api/handlers.def").read_text(encoding="utf-8")))
+    rows = [(str(key), name, f"{versions[0]}–{versions[-1]}" if len(versions) > 1 else str(versions[0]), LISTENERS[served[name]])
+            for key, name, versions in apis if name in served and key < OWN_API_FIRST]
+    missing = ", ".join(name for _, name, _ in apis if name not in served)
+    own = ", ".join(name for key, name, _ in apis if key >= OWN_API_FIRST)
     by_hand, _ = (ROOT / "docs/compatibility.md").read_text(encoding="utf-8").split(APIS_MARK)
     return "\n".join([by_hand + APIS_MARK, markdown_table(["key", "API", "versions", "served by"], rows),
                       textwrap.fill(f"**Not served:** {missing}.", 110) + "\n",

@@ -71,6 +71,12 @@ def snake(name):
     return name + '_' if name in C_WORDS else name
 
 
+def stable_versions(api):
+    """The versions that weir serves and sends, for a row of Schema.apis."""
+    first, last = versions(api['versions'])
+    return range(first, int(api.get('stable', last)) + 1)
+
+
 class Field:
     def __init__(self, words):
         if len(words) < 3:

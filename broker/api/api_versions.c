@@ -1,10 +1,10 @@
 /* ApiVersions: the APIs of this node and the features of the cluster.
  *
- * The response lists the APIs of handlers.def. A forwarded API is listed only in versions that the active
- * controller supports too (peer/leader_apis.h). Supported features are constants of this build. Finalized
- * features come from the metadata image, but kraft.version comes from the quorum. Clients that use a version
- * below 4 fail on a feature whose minimum is 0, so their response omits such features. The response's header always
- * has version 0, because the client doesn't know our versions yet. */
+ * The response lists the APIs of handlers.def, with the stable versions of their schemas. A forwarded API is listed only
+ * in versions that the active controller supports too (peer/leader_apis.h). Supported features are constants of this
+ * build. Finalized features come from the metadata image, but kraft.version comes from the quorum. Clients that use a
+ * version below 4 fail on a feature whose minimum is 0, so their response omits such features. The response's header
+ * always has version 0, because the client doesn't know our versions yet. */
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"
 #include "broker/peer/leader_apis.h"
@@ -34,6 +34,18 @@ static bool is_from_weir(const struct request *r)
     return r->version >= 3 && slice_eq(in->client_software_name, SLICE("weir"));
 }
 
+/* As in Kafka, Produce is listed from version 0, because old versions of librdkafka don't compress otherwise. A request in a version
+ * that the schema lacks still closes its connection. */
+static struct ApiVersionsResponse_ApiVersion listed_versions(const struct handler *h)
+{
+    const struct proto_api *api = proto_api(h->key);
+
+    return (struct ApiVersionsResponse_ApiVersion){.api_key = h->key,
+                                                   .min_version =
+                                                       h->key == API_Produce ? 0 : api->version_min,
+                                                   .max_version = api->stable_max};
+}
+
 static void add_apis(struct request *r, struct ApiVersionsResponse *out)
 {
     const enum served_on here = r->listener && r->listener->controller ? ON_CONTROLLER : ON_BROKER;
@@ -45,14 +57,13 @@ static void add_apis(struct request *r, struct ApiVersionsResponse *out)
     PROTO_ARRAY_NEW(&r->arena, ApiVersionsResponse_ApiVersion, out->api_keys, n);
     n = 0;
     for (const struct handler *h = handler_next(NULL); h; h = handler_next(h)) {
-        int16_t min = h->version_min, max = h->version_max;
+        struct ApiVersionsResponse_ApiVersion listed = listed_versions(h);
 
         if (!(h->on & here) || (h->key >= OWN_API_FIRST && !is_weir) ||
             (here == ON_BROKER && (h->traits & FORWARDED) &&
-             !leader_apis_intersect(&r->net->controller, h->key, &min, &max)))
+             !leader_apis_intersect(&r->net->controller, h->key, &listed.min_version, &listed.max_version)))
             continue;
-        out->api_keys.v[n++] = (struct ApiVersionsResponse_ApiVersion){
-            .api_key = h->key, .min_version = min, .max_version = max};
+        out->api_keys.v[n++] = listed;
     }
     out->api_keys.n = n;
 }
@@ -99,9 +110,7 @@ static void respond_unsupported_version(struct request *r)
 
     out->error_code = err_wire(E_UNSUPPORTED_VERSION);
     PROTO_ARRAY_NEW(&r->arena, ApiVersionsResponse_ApiVersion, out->api_keys, 1);
-    out->api_keys.v[0] = (struct ApiVersionsResponse_ApiVersion){.api_key = r->handler->key,
-                                                                 .min_version = r->handler->version_min,
-                                                                 .max_version = r->handler->version_max};
+    out->api_keys.v[0] = listed_versions(r->handler);
     request_respond(r);
 }
 

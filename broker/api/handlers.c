@@ -3,10 +3,8 @@
 #include "broker/node/node.h"
 #include <proto_gen.h>
 
-#define HANDLER(name, min, max, where, what, function)                                                       \
+#define HANDLER(name, where, what, function)                                                                 \
     {.key = API_##name,                                                                                      \
-     .version_min = (min),                                                                                   \
-     .version_max = (max),                                                                                   \
      .on = (where),                                                                                          \
      .traits = (what),                                                                                       \
      .in = &name##Request_type,                                                                              \
@@ -23,7 +21,7 @@ enum { HANDLERS = sizeof(handlers) / sizeof(handlers[0]) };
 enum { KAFKA_KEYS = 128, OUR_KEYS = 32 };
 #define SLOT(key) ((int)(key) < OWN_API_FIRST ? (int)(key) : KAFKA_KEYS + (int)(key)-OWN_API_FIRST)
 static const uint8_t by_key[KAFKA_KEYS + OUR_KEYS] = {
-#define X(name, min, max, on, traits, function) [SLOT(API_##name)] = 1 + HANDLER_##name,
+#define X(name, on, traits, function) [SLOT(API_##name)] = 1 + HANDLER_##name,
 #include "broker/api/handlers.def"
 #undef X
 };
@@ -56,7 +54,7 @@ const struct handler *handler_next(const struct handler *h)
     return h + 1 < handlers + HANDLERS ? h + 1 : NULL;
 }
 
-#define X(name, min, max, on, traits, function) +(((traits)&FORWARDED) != 0)
+#define X(name, on, traits, function) +(((traits)&FORWARDED) != 0)
 _Static_assert(0
 #include "broker/api/handlers.def"
                    <= FORWARDED_APIS_MAX,

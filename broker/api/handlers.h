@@ -2,12 +2,12 @@
 #pragma once
 #include "broker/request/request.h"
 
-#define X(name, min, max, on, traits, function) void function(struct request *r);
+#define X(name, on, traits, function) void function(struct request *r);
 #include "broker/api/handlers.def"
 #undef X
 
 enum handler_row {
-#define X(name, min, max, on, traits, function) HANDLER_##name,
+#define X(name, on, traits, function) HANDLER_##name,
 #include "broker/api/handlers.def"
 #undef X
 };

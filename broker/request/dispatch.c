@@ -65,6 +65,13 @@ static bool respond_too_many_elements(struct request *r)
     return true;
 }
 
+bool handler_serves_version(const struct handler *h, int version)
+{
+    const struct proto_api *api = proto_api(h->key);
+
+    return version >= api->version_min && version <= api->stable_max;
+}
+
 /* Ends the connection of a client that should have logged in first. As in Kafka, ApiVersions after SaslHandshake is told why. Returns
  * what dispatch() returns. */
 static bool refuse_before_login(struct net_request *q)
@@ -74,7 +81,7 @@ static bool refuse_before_login(struct net_request *q)
     struct ApiVersionsResponse *out;
 
     if (h->key != API_ApiVersions || r->conn->authentication.state != AUTH_TOKENS ||
-        r->version < h->version_min || r->version > h->version_max)
+        !handler_serves_version(h, r->version))
         return log_and_drop_request(q, E_ILLEGAL_SASL_STATE, h->key, r->version);
     r->out = out = proto_new(h->out, &r->arena, 1);
     out->error_code = err_wire(E_ILLEGAL_SASL_STATE);
@@ -115,7 +122,7 @@ bool dispatch(struct net_request *q)
     if (!request_is_allowed(r->conn, head.key))
         return refuse_before_login(q);
     admission_note_client_id(r->conn, head.client_id);
-    if (err || head.version < r->handler->version_min || head.version > r->handler->version_max) {
+    if (err || !handler_serves_version(r->handler, head.version)) {
         if (head.key != API_ApiVersions)
             return log_and_drop_request(q, E_UNSUPPORTED_VERSION, head.key, head.version);
         r->version = 0; /* every client can read version 0; without `in` the response lists the versions */

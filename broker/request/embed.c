@@ -37,7 +37,7 @@ static const struct handler *find_embedded_handler(const struct proto_request *h
 {
     const struct handler *h = origin->serves(head->key);
 
-    return h && head->version >= h->version_min && head->version <= h->version_max ? h : NULL;
+    return h && handler_serves_version(h, head->version) ? h : NULL;
 }
 
 enum err request_run_embedded(struct request *outer, struct slice frame, const struct request_origin *origin,

@@ -86,14 +86,14 @@ enum handler_trait {
 enum { OWN_API_FIRST = 0x7000 }; /* from here on: APIs that Kafka lacks */
 struct handler {
     int16_t key;
-    uint8_t on;          /* enum served_on */
-    uint8_t traits;      /* enum handler_trait */
-    int16_t version_min; /* announced and served */
-    int16_t version_max;
+    uint8_t on;     /* enum served_on */
+    uint8_t traits; /* enum handler_trait */
     const struct proto_type *in;
     const struct proto_type *out;
     void (*run)(struct request *r);
 };
+/* True for the stable versions of the API's schema. */
+bool handler_serves_version(const struct handler *h, int version);
 
 /* Handlers of this folder: they change the state of the connection (authenticate.c). */
 void sasl_handshake(struct request *r);

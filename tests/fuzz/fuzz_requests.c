@@ -165,9 +165,8 @@ static void send_step(struct loop *loop, void *arg)
     struct world *w = arg;
     const struct handler *h = w->handler;
     const struct proto_api *api = proto_api(h->key);
-    int first = h->version_min > api->version_min ? h->version_min : api->version_min;
-    int version =
-        w->step->version < 96 ? h->version_max : first + w->step->version % (h->version_max - first + 1);
+    int n_versions = api->stable_max - api->version_min + 1;
+    int version = w->step->version < 96 ? api->stable_max : api->version_min + w->step->version % n_versions;
     struct maker m = {.known = &w->known,
                       .client = w->step->client % CLIENTS,
                       .odd = w->step->odd,

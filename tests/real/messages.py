@@ -8,7 +8,8 @@ from harness import ROOT, wire
 
 NUMBERS = {kind: struct.Struct(">" + letter) for kind, letter in dict(
     bool="?", int8="b", int16="h", uint16="H", int32="i", uint32="I", int64="q", float64="d").items()}
-SCHEMA = runpy.run_path(str(ROOT / "proto/gen.py"))["Schema"]()
+GENERATOR = runpy.run_path(str(ROOT / "proto/gen.py"))
+SCHEMA = GENERATOR["Schema"]()
 for path in sorted(ROOT.glob("proto/schema/*.msg")):
     SCHEMA.read(str(path))
 MESSAGES = {m.c_name: m for m in SCHEMA.messages}
@@ -17,10 +18,11 @@ KEYS = {a["name"]: int(a["key"]) for a in SCHEMA.apis}
 
 def served_apis():
     """The rows of handlers.def: API -> its versions, the listeners that serve it, and whether brokers forward it."""
-    rows = re.findall(r"^X\((\w+), (\d+), (\d+), ([^,]+), ([^,]+),", (ROOT / "broker/api/handlers.def").read_text(), re.M)
-    return {api: (range(max(int(first), MESSAGES[api + "Request"].versions[0]), int(last) + 1),
+    rows = re.findall(r"^X\((\w+), ([^,]+), ([^,]+),", (ROOT / "broker/api/handlers.def").read_text(), re.M)
+    versions = {a["name"]: GENERATOR["stable_versions"](a) for a in SCHEMA.apis}
+    return {api: (versions[api],
                   [name for name in ("broker", "controller") if "ON_BOTH" in on or "ON_" + name.upper() in on], "FORWARDED" in traits)
-            for api, first, last, on, traits in rows}
+            for api, on, traits in rows}
 
 
 def unsigned(n):

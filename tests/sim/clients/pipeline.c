@@ -121,15 +121,14 @@ const struct proto_api *request_choose(uint64_t api, uint64_t version, int *chos
 {
     const struct handler *h = NULL;
     const struct proto_api *found;
-    int first, n = 0;
+    int n = 0;
 
     while ((h = handler_next(h)))
         n += (h->on & ON_BROKER) != 0;
     for (int at = (int)(api % (uint64_t)n); at >= 0; at -= (h->on & ON_BROKER) != 0)
         h = handler_next(h);
     found = proto_api(h->key);
-    first = h->version_min > found->version_min ? h->version_min : found->version_min;
-    *chosen = first + (int)(version % (uint64_t)(h->version_max - first + 1));
+    *chosen = found->version_min + (int)(version % (uint64_t)(found->stable_max - found->version_min + 1));
     return found;
 }
 

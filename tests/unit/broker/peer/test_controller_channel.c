@@ -449,7 +449,7 @@ static bool announces(struct caller *c, int16_t key, int min, int max)
 
 static bool announces_own(struct caller *c, int16_t key)
 {
-    return announces(c, key, handler_find(key)->version_min, handler_find(key)->version_max);
+    return announces(c, key, proto_api(key)->version_min, proto_api(key)->stable_max);
 }
 
 /* Responds to ApiVersions like a controller with newer DeleteTopics, older CreateTopics, no DescribeQuorum, and no common version of
@@ -492,10 +492,11 @@ TEST(controller_channel, forwarded_apis_have_shared_versions)
     call_and_wait(&c);
     call_and_wait(&c);
     CHECK_EQ(c.w->n_held, 1);
-    CHECK(announces(&c, API_CreateTopics, handler_find(API_CreateTopics)->version_min, 5));
-    CHECK(announces(&c, API_DeleteTopics, 4, handler_find(API_DeleteTopics)->version_max));
+    CHECK(announces(&c, API_CreateTopics, proto_api(API_CreateTopics)->version_min, 5));
+    CHECK(announces(&c, API_DeleteTopics, 4, proto_api(API_DeleteTopics)->stable_max));
     CHECK(announces(&c, API_AlterConfigs, 0, -1) && announces(&c, API_DescribeQuorum, 0, -1));
-    CHECK(announces_own(&c, API_Produce) && announces_own(&c, API_Metadata));
+    CHECK(announces(&c, API_Produce, 0, proto_api(API_Produce)->stable_max) &&
+          announces_own(&c, API_Metadata));
     caller_drop(&c);
 }
 
@@ -534,7 +535,7 @@ TEST(controller_channel, a_version_the_controller_lacks_is_refused)
 
 static bool announces_less(struct caller *c)
 {
-    return announces(c, API_CreateTopics, handler_find(API_CreateTopics)->version_min, 5);
+    return announces(c, API_CreateTopics, proto_api(API_CreateTopics)->version_min, 5);
 }
 
 /* The versions that a broker advertises for forwarded APIs follow the active controller, which may be the node itself. While there is no

@@ -110,13 +110,14 @@ TEST(audit, covers_every_api_that_changes_something)
 
     for (const struct handler *h = handler_next(NULL); h; h = handler_next(h)) {
         const char *api = proto_api(h->key)->name;
+        const int version = proto_api(h->key)->stable_max;
         void *in;
 
         if (!(h->on & ON_BROKER) || !names_a_change(api))
             continue;
         in = node_in(w, 0, h->key);
-        fill(a, h->in, h->version_max, in);
-        (void)node_request(w, 0, h->version_max, in);
+        fill(a, h->in, version, in);
+        (void)node_request(w, 0, version, in);
         if (!logged(w, arena_printf(a, "(%s)", api)) && !logged(w, arena_printf(a, ": %s ", api)))
             test_fail(__FILE__, __LINE__, "%s isn't logged", api);
         CHECK(h->traits & AUDITED);

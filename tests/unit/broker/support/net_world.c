@@ -54,16 +54,12 @@ static void test_heartbeat(struct request *r)
 static const struct handler *test_serve(int16_t key)
 {
     static const struct handler metadata = {.key = API_Metadata,
-                                            .version_min = 0,
-                                            .version_max = 13,
                                             .on = ON_EARLY,
                                             .in = &MetadataRequest_type,
                                             .out = &MetadataResponse_type,
                                             .run = test_metadata};
 
     static const struct handler versions = {.key = API_ApiVersions,
-                                            .version_min = 0,
-                                            .version_max = 5,
                                             .in = &ApiVersionsRequest_type,
                                             .out = &ApiVersionsResponse_type,
                                             .run = test_versions};

@@ -182,19 +182,22 @@ static void serve(struct request *r);
 
 #define ROW(Name, max)                                                                                       \
     {                                                                                                        \
-        API_##Name, ON_EARLY, 0, 0, max, &Name##Request_type, &Name##Response_type, serve                    \
+        {API_##Name, ON_EARLY, 0, &Name##Request_type, &Name##Response_type, serve}, max                     \
     }
-static const struct handler handlers[] = {ROW(ApiVersions, 4),          ROW(Fetch, 17),
-                                          ROW(FetchSnapshot, 1),        ROW(BrokerRegistration, 4),
-                                          ROW(BrokerHeartbeat, 1),      ROW(AlterPartition, 3),
-                                          ROW(AssignReplicasToDirs, 0), ROW(AllocateProducerIds, 0)};
+static const struct kafka_api {
+    struct handler handler;
+    int16_t version_max;
+} handlers[] = {ROW(ApiVersions, 4),          ROW(Fetch, 17),
+                ROW(FetchSnapshot, 1),        ROW(BrokerRegistration, 4),
+                ROW(BrokerHeartbeat, 1),      ROW(AlterPartition, 3),
+                ROW(AssignReplicasToDirs, 0), ROW(AllocateProducerIds, 0)};
 enum { HANDLERS = sizeof(handlers) / sizeof(handlers[0]) };
 
 static void list_versions(const struct kafka *k, struct ApiVersionsResponse *out, struct arena *a)
 {
     PROTO_ARRAY_NEW(a, ApiVersionsResponse_ApiVersion, out->api_keys, HANDLERS);
     for (int i = 0; i < HANDLERS; i++)
-        out->api_keys.v[i] = (struct ApiVersionsResponse_ApiVersion){.api_key = handlers[i].key,
+        out->api_keys.v[i] = (struct ApiVersionsResponse_ApiVersion){.api_key = handlers[i].handler.key,
                                                                      .max_version = handlers[i].version_max};
     PROTO_ARRAY_NEW(a, ApiVersionsResponse_SupportedFeatureKey, out->supported_features, 1);
     out->supported_features.v->name = SLICE(k->is_weir ? FEATURE_WEIR : FEATURE_METADATA);
@@ -205,6 +208,7 @@ static void serve(struct request *r)
     struct kafka *k = net_world_of(r)->test;
     const int key = r->handler->key;
 
+    CHECK(r->version <= container_of(r->handler, const struct kafka_api, handler)->version_max);
     if (key == API_Fetch) {
         serve_fetch(k, r);
         return;
@@ -229,8 +233,8 @@ static void serve(struct request *r)
 static const struct handler *find_handler(int16_t key)
 {
     for (int i = 0; i < HANDLERS; i++)
-        if (handlers[i].key == key)
-            return &handlers[i];
+        if (handlers[i].handler.key == key)
+            return &handlers[i].handler;
     return NULL;
 }
 

@@ -133,7 +133,8 @@ $(B)/weir-console $(B)/relocatable/weir-console: $(call obj,$(CONSOLE_SRC) $(UV_
 $(B)/unit: $(call obj,$(UNIT_SRC) $(SIM_SRC) tests/check.c) $(LIB)
 	@echo "  ld $@"; $(CC) $(ALL_LDFLAGS) $^ -o $@ $(LIBS)
 # tests/unit/config/setting_reads.c sees the calls of these functions.
-WRAPPED := config_int config_bool config_double config_str config_list config_listener_value config_resource_value image_config
+WRAPPED := config_int config_bool config_double config_str config_list config_listener_value image_config \
+	setting_int setting_bool setting_double setting_str setting_list
 $(B)/unit: LIBS += $(SQL_LIBS) $(WRAPPED:%=-Wl,--wrap=%)
 $(B)/unit_uv: $(call obj,$(UNIT_UV_SRC) $(UV_SRC) tests/check.c) $(LIB)
 	@echo "  ld $@"; $(CC) $(ALL_LDFLAGS) $^ -o $@ $(LIBS)

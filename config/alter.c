@@ -249,18 +249,18 @@ static const struct {
     {G_streams_num_standby_replicas, CONFIG_COUNT, C_group_streams_max_standby_replicas},
 };
 
-static enum err check_group(const struct config *c, const struct config_entry *now, int n, struct arena *a,
-                            char *why, size_t why_size)
+static enum err check_group(struct settings now, char *why, size_t why_size)
 {
     static const enum config_id beats[][2] = {
         {G_consumer_session_timeout_ms, G_consumer_heartbeat_interval_ms},
         {G_share_session_timeout_ms, G_share_heartbeat_interval_ms},
         {G_streams_session_timeout_ms, G_streams_heartbeat_interval_ms},
     };
+    const struct config *c = now.config;
 
     for (size_t i = 0; i < sizeof(group_bounds) / sizeof(group_bounds[0]); i++) {
         enum config_id min = group_bounds[i].min, max = group_bounds[i].max;
-        int64_t v = config_resource_value(c, now, n, group_bounds[i].id, a).i;
+        int64_t v = setting_int(now, group_bounds[i].id);
         const char *name = config_row(group_bounds[i].id)->name;
         if (min != CONFIG_COUNT && v < config_int(c, min))
             return fail_with_reason(E_INVALID_CONFIG, why, why_size, "%s must be at least %s, which is %lld",
@@ -270,8 +270,7 @@ static enum err check_group(const struct config *c, const struct config_entry *n
                                     name, config_row(max)->name, (long long)config_int(c, max));
     }
     for (size_t i = 0; i < sizeof(beats) / sizeof(beats[0]); i++)
-        if (config_resource_value(c, now, n, beats[i][0], a).i <=
-            config_resource_value(c, now, n, beats[i][1], a).i)
+        if (setting_int(now, beats[i][0]) <= setting_int(now, beats[i][1]))
             return fail_with_reason(E_INVALID_CONFIG, why, why_size, "%s must be larger than %s",
                                     config_row(beats[i][0])->name, config_row(beats[i][1])->name);
     return E_OK;
@@ -331,21 +330,20 @@ static enum err check_tiered_topic(const struct config *c, struct slice topic, c
 
 /* ---- all settings of a resource together ---- */
 
-static enum err check_topic(const struct config *c, struct slice topic, const struct config_entry *now, int n,
-                            struct arena *a, char *why, size_t why_size)
+static enum err check_topic(struct settings now, struct slice topic, char *why, size_t why_size)
 {
-    int64_t min = config_resource_value(c, now, n, T_min_compaction_lag_ms, a).i;
-    int64_t max = config_resource_value(c, now, n, T_max_compaction_lag_ms, a).i;
+    int64_t min = setting_int(now, T_min_compaction_lag_ms);
+    int64_t max = setting_int(now, T_max_compaction_lag_ms);
     struct log_config settings;
 
     if (min > max)
         return fail_with_reason(E_INVALID_CONFIG, why, why_size,
                                 "min.compaction.lag.ms (%lld) must not be above max.compaction.lag.ms (%lld)",
                                 (long long)min, (long long)max);
-    if (!config_resource_value(c, now, n, T_remote_storage_enable, a).i)
+    if (!setting_bool(now, T_remote_storage_enable))
         return E_OK;
-    config_fill_log_config(c, now, n, &settings);
-    return check_tiered_topic(c, topic, &settings, why, why_size);
+    config_fill_log_config(now, &settings);
+    return check_tiered_topic(now.config, topic, &settings, why, why_size);
 }
 
 /* Checks the rules between all of the broker's settings after the change. */
@@ -375,9 +373,9 @@ enum err config_check_all(const struct config *c, enum config_resource type, str
     for (int i = 0; i < n; i++)
         now[i] = (struct config_entry){.name = names[i], .value = values[i]};
     if (type == CONFIG_TOPIC)
-        err = check_topic(c, resource, now, n, &a, why, why_size);
+        err = check_topic(settings_of_entries(c, now, n), resource, why, why_size);
     else if (type == CONFIG_GROUP)
-        err = check_group(c, now, n, &a, why, why_size);
+        err = check_group(settings_of_entries(c, now, n), why, why_size);
     else if (type == CONFIG_BROKER)
         err = check_broker_settings_together(c, resource, names, values, n, why, why_size);
     arena_drop(&a);

@@ -205,26 +205,38 @@ const struct config *config_read_only_view(const struct config *c, struct arena 
     return view;
 }
 
+/* True if a config with other dynamic settings may have another value. */
+static bool value_may_change(enum config_id id)
+{
+    for (int i = 0; i < config_synonyms_count; i++)
+        if (config_synonyms[i].of == id && config_is_dynamic(config_synonyms[i].broker))
+            return true;
+    return config_row(id)->resource == CONFIG_BROKER && config_is_dynamic(id);
+}
+
 static const struct config_value *value_of(const struct config *c, enum config_id id)
 {
     ASSERT(id < CONFIG_COUNT);
-    ASSERT(!(c->is_read_only_view && config_is_dynamic(id)));
+    ASSERT(!(c->is_read_only_view && value_may_change(id)));
     return &c->value[id];
 }
 
 int64_t config_int(const struct config *c, enum config_id id)
 {
+    const struct config_value *v = value_of(c, id);
     enum config_type type = config_row(id)->type;
 
     ASSERT(type == CONFIG_INT || type == CONFIG_LONG || type == CONFIG_SHORT);
-    ASSERT(!value_of(c, id)->null);
-    return value_of(c, id)->i;
+    ASSERT(!v->null);
+    return v->i;
 }
 
 bool config_bool(const struct config *c, enum config_id id)
 {
-    ASSERT(config_row(id)->type == CONFIG_BOOLEAN && !value_of(c, id)->null);
-    return value_of(c, id)->i != 0;
+    const struct config_value *v = value_of(c, id);
+
+    ASSERT(config_row(id)->type == CONFIG_BOOLEAN && !v->null);
+    return v->i != 0;
 }
 
 double config_double(const struct config *c, enum config_id id)
@@ -341,21 +353,6 @@ const char *config_voters_text(const struct config *c, struct arena *a)
     for (int i = 0; i < v.n; i++)
         text = arena_printf(a, "%s%s%s", text, i ? "," : "", v.v[i]);
     return text;
-}
-
-/* Returns a topic's or group's setting: its own value from `own` if that is valid, else the broker's default. */
-struct config_value config_resource_value(const struct config *c, const struct config_entry *own, int n,
-                                          enum config_id id, struct arena *a)
-{
-    const struct config_row *row = config_row(id);
-    struct config_value v;
-    char why[256];
-
-    for (int i = 0; i < n; i++)
-        if (own[i].value.p && slice_is(own[i].name, row->name) &&
-            config_parse(row, own[i].value, a, &v, why, sizeof(why)))
-            return v;
-    return *value_of(c, id);
 }
 
 struct slice config_token_key(const struct config *c)

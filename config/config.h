@@ -1,7 +1,7 @@
 /* Settings with Kafka's names, types, defaults and rules; one row each in config.def.
  *
- *   struct config      defaults < server.properties and --set < dynamic for the cluster < for this broker
- *   struct log_config  defaults < the broker's synonyms (log.retention.hours …) < the topic's own
+ *   struct config    defaults < server.properties and --set < dynamic for the cluster < for this broker
+ *   struct settings  defaults < the broker's synonyms (log.retention.hours …) < the topic's or group's own; see settings.h
  *
  * Loop:   a struct config never changes after it was created, so any thread may read it. Files are read
  *         through the functions that config_load() is given.
@@ -181,18 +181,9 @@ struct config *config_with_dynamic(const struct config *c, const struct config_e
 /* Returns a new config: `c`, but these are all dynamic settings of `resource`, which is this broker or the cluster (""). */
 struct config *config_with_change(const struct config *c, struct slice resource, const struct slice *names,
                                   const struct slice *values, int n);
-/* Returns a view of `c`, which must outlive it. To read a dynamic setting from the view fails an assertion. */
+/* Returns a view of `c`, which must outlive it. To read a dynamic setting from the view fails an assertion. So does a
+ * topic's or group's default, if a dynamic setting gives it. */
 const struct config *config_read_only_view(const struct config *c, struct arena *a);
-
-/* The setting in force for a topic, group or subscription: its own entry, else the broker's. Lists are from
- * the arena. */
-struct config_value config_resource_value(const struct config *c, const struct config_entry *own, int n,
-                                          enum config_id id, struct arena *a);
-
-/* The same, for the settings of a log. */
-struct log_config;
-void config_fill_log_config(const struct config *c, const struct config_entry *own, int n,
-                            struct log_config *out);
 
 /* Checks one entry of a resource. value.p == NULL: the entry is removed. `why` is a sentence for the client.
  * E_INVALID_CONFIG   a topic, group or subscription entry is invalid or unknown

@@ -1,5 +1,6 @@
 /* Describes settings: value, source and synonyms. */
 #include "config/rows.h"
+#include "config/settings.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -164,7 +165,6 @@ static int describe_non_broker(const struct config *c, enum config_resource type
         enum config_id id = (enum config_id)i, broker = CONFIG_COUNT;
         const struct config_row *row = config_row(id);
         const struct config_entry *e = find_entry(own, n_own, SLICE(row->name));
-        struct config_value v;
         const char *value;
 
         if (row->resource != type || (id == T_internal_segment_bytes && !e))
@@ -173,8 +173,7 @@ static int describe_non_broker(const struct config *c, enum config_resource type
             if (config_synonyms[s].of == id)
                 broker = config_synonyms[s].broker;
         begin_description(&out[n], row, a);
-        v = config_resource_value(c, own, n_own, id, a);
-        value = config_print(row, &v, a);
+        value = setting_shown(settings_of_entries(c, own, n_own), id, a);
         if (e)
             add_synonym(&out[n], row->name, value, mine);
         if (broker != CONFIG_COUNT)

@@ -3,7 +3,6 @@
 #include "config/rows.h"
 #include "metadata/kinds/tiers.h"
 #include <limits.h>
-#include <stdio.h>
 
 enum { ENTRIES_MAX = 64 }; /* more than there are topic settings */
 
@@ -13,10 +12,10 @@ bool topic_has_settings(const struct image *image, struct slice topic)
     return image_configs_next(&walk) != NULL;
 }
 
-static int collect_dynamic_settings(const struct image *image, enum config_resource type, struct slice name,
-                                    struct config_entry own[ENTRIES_MAX])
+static int collect_own_settings(const struct image *image, struct slice topic,
+                                struct config_entry own[ENTRIES_MAX])
 {
-    struct image_configs walk = image_configs_of(image, type, name);
+    struct image_configs walk = image_configs_of(image, CONFIG_TOPIC, topic);
     const struct image_config *c;
     int n = 0;
 
@@ -25,35 +24,57 @@ static int collect_dynamic_settings(const struct image *image, enum config_resou
     return n;
 }
 
-static void fill_compression_settings(const struct config *c, const struct config_entry *own, int n,
-                                      struct arena *a, struct log_config *out)
+static bool is_being_restored(struct settings topic)
 {
-    const char *type = config_resource_value(c, own, n, T_compression_type, a).s;
+    return setting_str(topic, T_restore_point).len > 0;
+}
+
+bool topic_is_being_restored(const struct config *config, const struct image *image, struct slice topic)
+{
+    return is_being_restored(settings_of(config, image, topic));
+}
+
+static void fill_cleanup_policy(struct settings s, struct log_config *out)
+{
+    struct config_list policy;
+    struct arena a;
+
+    arena_init(&a, s.config->heap, SIZE_MAX);
+    policy = setting_list(s, T_cleanup_policy, &a);
+    for (int i = 0; i < policy.n; i++) {
+        out->cleanup_delete |= strcmp(policy.v[i], "delete") == 0;
+        out->cleanup_compact |= strcmp(policy.v[i], "compact") == 0;
+    }
+    arena_drop(&a);
+}
+
+static void fill_compression_settings(struct settings s, struct log_config *out)
+{
+    const struct slice type = setting_str(s, T_compression_type);
     int64_t level = INT_MIN;
 
-    out->recompress = strcmp(type, "producer") != 0;
+    out->recompress = !slice_is(type, "producer");
     out->codec = CODEC_NONE;
-    if (out->recompress && strcmp(type, "uncompressed") != 0)
-        ASSERT(codec_find(SLICE(type), &out->codec));
-    if (out->codec == CODEC_GZIP && config_resource_value(c, own, n, T_compression_gzip_level, a).i != -1)
-        level = config_resource_value(c, own, n, T_compression_gzip_level, a).i;
+    if (out->recompress && !slice_is(type, "uncompressed"))
+        ASSERT(codec_find(type, &out->codec));
+    if (out->codec == CODEC_GZIP && setting_int(s, T_compression_gzip_level) != -1)
+        level = setting_int(s, T_compression_gzip_level);
     else if (out->codec == CODEC_LZ4)
-        level = config_resource_value(c, own, n, T_compression_lz4_level, a).i;
+        level = setting_int(s, T_compression_lz4_level);
     else if (out->codec == CODEC_ZSTD)
-        level = config_resource_value(c, own, n, T_compression_zstd_level, a).i;
+        level = setting_int(s, T_compression_zstd_level);
     out->codec_level = (int)level;
 }
 
-static void fill_tiering_settings(const struct config *c, const struct config_entry *own, int n,
-                                  struct arena *a, struct log_config *out)
+static void fill_tiering_settings(struct settings s, struct log_config *out)
 {
-    const int64_t local_ms = config_resource_value(c, own, n, T_local_retention_ms, a).i;
-    const int64_t local_bytes = config_resource_value(c, own, n, T_local_retention_bytes, a).i;
-    const int64_t lag_ms = config_resource_value(c, own, n, T_remote_copy_lag_ms, a).i;
-    const int64_t lag_bytes = config_resource_value(c, own, n, T_remote_copy_lag_bytes, a).i;
+    const int64_t local_ms = setting_int(s, T_local_retention_ms);
+    const int64_t local_bytes = setting_int(s, T_local_retention_bytes);
+    const int64_t lag_ms = setting_int(s, T_remote_copy_lag_ms);
+    const int64_t lag_bytes = setting_int(s, T_remote_copy_lag_bytes);
 
-    out->tiered = config_resource_value(c, own, n, T_remote_storage_enable, a).i;
-    out->copy_disabled = config_resource_value(c, own, n, T_remote_log_copy_disable, a).i;
+    out->tiered = setting_bool(s, T_remote_storage_enable);
+    out->copy_disabled = setting_bool(s, T_remote_log_copy_disable);
     out->local_retention_ms = local_ms == -2 ? out->retention_ms : local_ms;
     out->local_retention_bytes = local_bytes == -2 ? out->retention_bytes : local_bytes;
     out->copy_lag_ms = lag_ms == -1 ? out->local_retention_ms : lag_ms;
@@ -68,60 +89,46 @@ static int64_t clamp(int64_t v, int64_t min, int64_t max)
 /* Kafka accepts durations up to INT64_MAX, and some below 0. These limits keep sums with a time from overflowing. */
 #define CENTURY_MS (INT64_C(36525) * 86400000)
 
-void config_fill_log_config(const struct config *c, const struct config_entry *own, int n,
-                            struct log_config *out)
+void config_fill_log_config(struct settings s, struct log_config *out)
 {
-    struct arena a;
-    struct config_value v;
-    struct config_list policy;
-
-    arena_init(&a, c->heap, SIZE_MAX);
-#define TOPIC_INT(id) config_resource_value(c, own, n, T_##id, &a).i
     *out = (struct log_config){
-        .segment_bytes = (int32_t)TOPIC_INT(segment_bytes),
-        .segment_index_bytes = (int32_t)TOPIC_INT(segment_index_bytes),
-        .index_interval_bytes = (int32_t)TOPIC_INT(index_interval_bytes),
-        .max_message_bytes = (int32_t)TOPIC_INT(max_message_bytes),
-        .max_decompressed_message_bytes = (int32_t)TOPIC_INT(max_decompressed_message_bytes),
-        .segment_ms = TOPIC_INT(segment_ms),
-        .segment_jitter_ms = clamp(TOPIC_INT(segment_jitter_ms), 0, INT32_MAX),
-        .retention_ms = TOPIC_INT(retention_ms),
-        .retention_bytes = TOPIC_INT(retention_bytes),
-        .file_delete_delay_ms = clamp(TOPIC_INT(file_delete_delay_ms), 0, CENTURY_MS),
-        .flush_messages = TOPIC_INT(flush_messages),
-        .flush_ms = clamp(TOPIC_INT(flush_ms), 0, INT64_MAX),
-        .delete_retention_ms = clamp(TOPIC_INT(delete_retention_ms), 0, CENTURY_MS),
-        .min_compaction_lag_ms = TOPIC_INT(min_compaction_lag_ms),
-        .max_compaction_lag_ms = TOPIC_INT(max_compaction_lag_ms),
-        .timestamp_before_max_ms = TOPIC_INT(message_timestamp_before_max_ms),
-        .timestamp_after_max_ms = TOPIC_INT(message_timestamp_after_max_ms),
-        .min_cleanable_dirty_ratio = config_resource_value(c, own, n, T_min_cleanable_dirty_ratio, &a).d,
-        .append_time =
-            strcmp(config_resource_value(c, own, n, T_message_timestamp_type, &a).s, "LogAppendTime") == 0,
-        .preallocate = TOPIC_INT(preallocate) != 0,
-        .durable = TOPIC_INT(log_durable) != 0,
-        .restoring = config_resource_value(c, own, n, T_restore_point, &a).s[0] != 0,
+        .segment_bytes = (int32_t)setting_int(s, T_segment_bytes),
+        .segment_index_bytes = (int32_t)setting_int(s, T_segment_index_bytes),
+        .index_interval_bytes = (int32_t)setting_int(s, T_index_interval_bytes),
+        .max_message_bytes = (int32_t)setting_int(s, T_max_message_bytes),
+        .max_decompressed_message_bytes = (int32_t)setting_int(s, T_max_decompressed_message_bytes),
+        .segment_ms = setting_int(s, T_segment_ms),
+        .segment_jitter_ms = clamp(setting_int(s, T_segment_jitter_ms), 0, INT32_MAX),
+        .retention_ms = setting_int(s, T_retention_ms),
+        .retention_bytes = setting_int(s, T_retention_bytes),
+        .file_delete_delay_ms = clamp(setting_int(s, T_file_delete_delay_ms), 0, CENTURY_MS),
+        .flush_messages = setting_int(s, T_flush_messages),
+        .flush_ms = clamp(setting_int(s, T_flush_ms), 0, INT64_MAX),
+        .delete_retention_ms = clamp(setting_int(s, T_delete_retention_ms), 0, CENTURY_MS),
+        .min_compaction_lag_ms = setting_int(s, T_min_compaction_lag_ms),
+        .max_compaction_lag_ms = setting_int(s, T_max_compaction_lag_ms),
+        .timestamp_before_max_ms = setting_int(s, T_message_timestamp_before_max_ms),
+        .timestamp_after_max_ms = setting_int(s, T_message_timestamp_after_max_ms),
+        .min_cleanable_dirty_ratio = setting_double(s, T_min_cleanable_dirty_ratio),
+        .append_time = slice_is(setting_str(s, T_message_timestamp_type), "LogAppendTime"),
+        .preallocate = setting_bool(s, T_preallocate),
+        .durable = setting_bool(s, T_log_durable),
+        .restoring = is_being_restored(s),
     };
-#undef TOPIC_INT
-    v = config_resource_value(c, own, n, T_internal_segment_bytes, &a);
-    if (!v.null)
-        out->segment_bytes = (int32_t)clamp(v.i, 0, INT32_MAX);
-    policy = config_resource_value(c, own, n, T_cleanup_policy, &a).list;
-    for (int i = 0; i < policy.n; i++) {
-        out->cleanup_delete |= strcmp(policy.v[i], "delete") == 0;
-        out->cleanup_compact |= strcmp(policy.v[i], "compact") == 0;
-    }
-    fill_compression_settings(c, own, n, &a, out);
-    fill_tiering_settings(c, own, n, &a, out);
-    arena_drop(&a);
+    if (!setting_is_null(s, T_internal_segment_bytes))
+        out->segment_bytes = (int32_t)clamp(setting_int(s, T_internal_segment_bytes), 0, INT32_MAX);
+    fill_cleanup_policy(s, out);
+    fill_compression_settings(s, out);
+    fill_tiering_settings(s, out);
 }
 
+/* One walk over the few settings that a topic has is faster than a search of the image for each field. */
 static void read_log_config(const struct config *config, const struct image *image, struct slice topic,
                             struct log_config *out)
 {
     struct config_entry own[ENTRIES_MAX];
 
-    config_fill_log_config(config, own, collect_dynamic_settings(image, CONFIG_TOPIC, topic, own), out);
+    config_fill_log_config(settings_of_entries(config, own, collect_own_settings(image, topic, own)), out);
 }
 
 bool config_has_bucket(const struct config *c)
@@ -161,79 +168,14 @@ struct config_described *topic_describe_settings(const struct config *config, co
 {
     struct config_entry own[ENTRIES_MAX];
 
-    return config_describe(config, CONFIG_TOPIC, false, own,
-                           collect_dynamic_settings(image, CONFIG_TOPIC, topic, own), a, n);
-}
-
-static int64_t setting_int(const struct config *config, const struct image *image, enum config_resource type,
-                           struct slice name, enum config_id id, struct heap *heap)
-{
-    struct config_entry own[ENTRIES_MAX];
-    struct arena a;
-    int64_t n;
-
-    arena_init(&a, heap, SIZE_MAX);
-    n = config_resource_value(config, own, collect_dynamic_settings(image, type, name, own), id, &a).i;
-    arena_drop(&a);
-    return n;
-}
-
-int64_t topic_min_isr(const struct config *config, const struct image *image, struct slice topic,
-                      struct heap *heap)
-{
-    return setting_int(config, image, CONFIG_TOPIC, topic, T_min_insync_replicas, heap);
-}
-
-int64_t group_setting(const struct config *config, const struct image *image, struct slice group,
-                      enum config_id id, struct heap *heap)
-{
-    return setting_int(config, image, CONFIG_GROUP, group, id, heap);
-}
-
-struct config_value group_setting_value(const struct config *config, const struct image *image,
-                                        struct slice group, enum config_id id, struct arena *a)
-{
-    struct config_entry own[ENTRIES_MAX];
-
-    return config_resource_value(config, own, collect_dynamic_settings(image, CONFIG_GROUP, group, own), id,
-                                 a);
-}
-
-/* Searches the list as text, which is much faster than splitting a long list for each partition of a topic. */
-static bool list_has(struct slice list, struct slice item)
-{
-    const uint8_t *end = list.p + list.len, *at = list.p;
-
-    while ((at = memmem(at, (size_t)(end - at), item.p, item.len))) {
-        const uint8_t *comma = memrchr(list.p, ',', (size_t)(at - list.p)),
-                      *from = comma ? comma + 1 : list.p;
-        struct slice rest = slice_of(from, (size_t)(end - from)), one;
-
-        if (slice_cut(&rest, ',', &one) && slice_eq(slice_trim(one), item))
-            return true;
-        if (!rest.p)
-            break;
-        at = rest.p;
-    }
-    return false;
-}
-
-/* The value is "*" or "partition:broker,…": it was checked when it was set. */
-bool topic_is_replica_throttled(const struct image *image, struct slice topic, const char *setting,
-                                int32_t partition, int32_t broker)
-{
-    struct slice list = image_config(image, CONFIG_TOPIC, topic, setting);
-    char pair[32];
-    int n = snprintf(pair, sizeof(pair), "%d:%d", partition, broker);
-
-    return list.p && (list_has(list, SLICE("*")) || list_has(list, slice_of(pair, (size_t)n)));
+    return config_describe(config, CONFIG_TOPIC, false, own, collect_own_settings(image, topic, own), a, n);
 }
 
 struct slice topic_defaults_text(const struct config *config, struct arena *a)
 {
     struct log_config c;
 
-    config_fill_log_config(config, NULL, 0, &c);
+    config_fill_log_config(settings_of_entries(config, NULL, 0), &c);
     const char *text = arena_printf(
         a,
         "cleanup.policy=%s%s%s\nretention.ms=%lld\nretention.bytes=%lld\ndelete.retention.ms=%lld\nmin."

@@ -1,5 +1,4 @@
 #include "topic_rules.h"
-#include "base/text/text.h"
 #include "config/topic_config.h"
 
 struct topic_rules_cache *topic_rules_new(const struct net_loop *net)
@@ -39,10 +38,9 @@ const struct topic_rules *topic_rules_get(struct topic_rules_cache *c, const str
     row = heap_alloc(c->heap, sizeof(*row));
     row->id = topic->id;
     topic_log_config(net->config, net->image, topic->name, &row->log);
-    row->checks_schema[RECORD_KEY] =
-        slice_is_true(image_config(net->image, CONFIG_TOPIC, topic->name, "confluent.key.schema.validation"));
-    row->checks_schema[RECORD_VALUE] = slice_is_true(
-        image_config(net->image, CONFIG_TOPIC, topic->name, "confluent.value.schema.validation"));
+    const struct settings settings = settings_of(net->config, net->image, topic->name);
+    row->checks_schema[RECORD_KEY] = setting_bool(settings, T_confluent_key_schema_validation);
+    row->checks_schema[RECORD_VALUE] = setting_bool(settings, T_confluent_value_schema_validation);
     map_put(&c->rows, slice_of(row->id.b, sizeof(row->id.b)), row);
     return row;
 }

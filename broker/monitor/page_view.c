@@ -5,7 +5,7 @@
 #include "cluster/balancer_status.h"
 #include "cluster/diagnosis.h"
 #include "cluster/image_view.h"
-#include "config/topic_config.h"
+#include "config/settings.h"
 #include <proto_gen.h>
 
 enum { PROTOCOL_PLAINTEXT = 0 }; /* of struct endpoint */
@@ -80,7 +80,7 @@ static void partitions_fill(struct arena *a, struct view *v, const struct number
             if (is_as_it_should_be(v, p))
                 continue;
             if (!min_isr)
-                min_isr = (int)topic_min_isr(n->config, n->image, t->name, a->heap);
+                min_isr = (int)setting_int(settings_of(n->config, n->image, t->name), T_min_insync_replicas);
             *vector_add(a, &all) = image_view_partition(a, t, p, min_isr);
         }
     }

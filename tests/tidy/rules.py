@@ -181,6 +181,15 @@ def check_log_door(root, files):
             yield f"{p} uses a log: read records through broker/data/replica/records.h"
 
 
+def check_setting_reads(root, files):
+    """A setting of a topic, group or subscription is read through config/settings.h, which knows the defaults. metadata/ stands below
+    that. The restore and `weir metadata` look at the image of another cluster or time, whose brokers' settings they don't have."""
+    exempt = ("config/settings.c", "metadata/", "bucket/restore/", "tools/metadata/")
+    for p in (p for p in sources(files) if p.split("/")[0] in PRODUCT and not p.startswith(exempt)):
+        if re.search(r"\bimage_config(_slice)?\([^,]+,(?!\s*CONFIG_BROKER,)", read(root, p)):
+            yield f"{p} reads a topic's or group's setting from the image: use config/settings.h"
+
+
 def check_log_jobs(root, files):
     """In broker/, one file takes logs and their ranges to the pool."""
     for p in (p for p in sources(files) if p.startswith("broker/") and p != "broker/data/storage/jobs.c"):
@@ -369,7 +378,6 @@ def check_settings(root, files):
     """A row of config.def that says WORKS is read: by its number, or as the topic's setting that it stands in for."""
     table = read(root, "config/config.def")
     code = "".join(read(root, p) for p in sources(files) if p.split("/")[0] in PRODUCT)
-    code = re.sub(r"\bTOPIC_INT\((\w+)\)", r"T_\1", code)
     used = set(re.findall(r"\b[CTG]_[a-z0-9_]+", code))
     used |= {by for of, by in re.findall(r"^SYNONYM\((\w+), (\w+),", table, re.M) if of in used}
     for kind, name, text, rest in re.findall(r'^(BROKER|TOPIC|GROUP)\((\w+), "([^"]+)"(.*?)(?=^[A-Z]+\(|^/\*|\Z)', table, re.M | re.S):

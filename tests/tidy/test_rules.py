@@ -30,7 +30,7 @@ CASES = [
                                                  'BROKER(d, "d", INT, "1", LOW, READ_ONLY, ANY, WORKS, "D.")\n'
                                                  'TOPIC(d, "d", INT, "1", LOW, DYNAMIC, ANY, WORKS, "D.")\n'
                                                  'SYNONYM(T_d, C_d, 1)\n',
-                            "broker/x.c": "x = config_int(c, C_a) + TOPIC_INT(d);\n"}, ["b is said to work"]),
+                            "broker/x.c": "x = config_int(c, C_a) + setting_int(s, T_d);\n"}, ["b is said to work"]),
     *((rules.check_order, including(path, header), ["doesn't stand above"]) for path, header in [
         ("base/a.c", "proto/wire.h"), ("base/a.c", "proto_gen.h"), ("log/a.c", "metadata/a.h"), ("metadata/a.c", "log/a.h"),
         ("net/a.c", "broker/node/a.h"), ("net/a.c", "config/a.h"), ("net/a.c", "net/http/a.h"), ("cluster/a.c", "net/a.h"),
@@ -56,6 +56,11 @@ CASES = [
                           "log/b.c": "q->one = q->job.shared + q->job.three + q->job.two;\n",
                           "broker/c.c": "void f(struct log_job *j)\n{\nj->four[1];\n}\nvoid g(struct other *j)\n{\nj->one;\n}\n"},
      ["log/b.c uses two", "broker/c.c uses four"]),
+    (rules.check_setting_reads, {"broker/a.c": 'image_config(image, CONFIG_TOPIC, name, "a");',
+                                 "broker/b.c": "image_config_slice(r->image,\n type, name, setting);",
+                                 "broker/c.c": 'image_config(image,\n CONFIG_BROKER, name, "a");',
+                                 "metadata/a.c": 'image_config(image, CONFIG_TOPIC, name, "a");'},
+     ["broker/a.c reads", "broker/b.c reads"]),
     (rules.check_log_jobs, {"broker/data/storage/a.c": "log_lend(log, fork);", "broker/data/storage/jobs.c": "log_lend(log, fork);"},
      ["a.c calls log_lend"]),
     (rules.check_torn_declarations, {"base/a.h": "struct a {\n    bool\n        torn; /* why */\n    bool whole; /* why */\n};\n"},

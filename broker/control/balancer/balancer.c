@@ -279,6 +279,7 @@ static void begin_planning(struct round *r)
     r->premises = hash_premises(r->image);
     r->began_planning_ms = now_ms(b);
     r->input = (struct round_input){.image = r->image,
+                                    .config = b->o.node->config,
                                     .mode = mode_of(c),
                                     .moves_max = (int)config_int(c, C_balancer_max_moves),
                                     .leader_rack =

@@ -2,6 +2,7 @@
 #include "base/text/text.h"
 #include "cluster/findings.h"
 #include "cluster/image_view.h"
+#include "config/settings.h"
 #include "metadata/decide/change.h"
 #include "metadata/kinds/tiers.h"
 #include "proto_gen.h"
@@ -33,10 +34,10 @@ static bool has_bucket_failure(const struct round_input *in)
 static void add_topic(struct planning *x, const struct image_topic *t)
 {
     const struct image *image = x->in->image;
-    const struct slice enable = image_config(image, CONFIG_TOPIC, t->name, "balancer.enable");
+    const bool is_enabled = setting_bool(settings_of(x->in->config, image, t->name), T_balancer_enable);
     struct image_partitions partitions = image_partitions_from(t, 0);
     const bool is_tiered = topic_is_tiered(image, t->name);
-    const bool is_pinned = (enable.p && !slice_is_true(enable)) || (is_tiered && has_bucket_failure(x->in));
+    const bool is_pinned = !is_enabled || (is_tiered && has_bucket_failure(x->in));
 
     for (const struct image_partition *p; (p = image_partitions_next(&partitions));) {
         struct view_partition *seen = &x->view.partitions[x->view.n_partitions++];

@@ -26,6 +26,7 @@ struct round_broker {
 
 struct round_input {
     const struct image *image;
+    const struct config *config; /* the node's, because a dynamic one may be dropped while the pool plans */
     VECTOR(struct round_broker) brokers; /* those of the image, by id */
     enum balancer_mode mode;
     int moves_max;

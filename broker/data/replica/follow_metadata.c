@@ -2,7 +2,7 @@
  * or moved away, leaders, ISRs, and settings. */
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/replica/tier/tier.h"
-#include "config/topic_config.h"
+#include "config/settings.h"
 #include "log/damage/suspect.h"
 
 static struct partition *find_loaded_partition(struct partitions *ps, const struct image_topic *topic,
@@ -60,7 +60,7 @@ static bool cut_made_up_epochs(struct partitions *ps, struct partition *p, int32
 
 static int64_t min_isr_setting(const struct partitions *ps, struct slice topic)
 {
-    return topic_min_isr(ps->owner->config, ps->owner->image, topic, ps->heap);
+    return setting_int(settings_of(ps->owner->config, ps->owner->image, topic), T_min_insync_replicas);
 }
 
 bool partitions_is_image_current(const struct partitions *ps)

@@ -1,7 +1,7 @@
 /* Finds, loads and closes the partitions of one serving loop. */
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/replica/tier/tier.h"
-#include "config/topic_config.h"
+#include "config/settings.h"
 #include "log/clean/purges.h"
 #include "log/manifest.h"
 #include "log/past.h"
@@ -76,13 +76,13 @@ static void table_remove(struct partitions *ps, struct partition *p)
 
 static void read_throttle_settings(const struct partitions *ps, struct partition *p, struct slice topic)
 {
-    const struct image *image = ps->owner->image;
+    const struct settings settings = settings_of(ps->owner->config, ps->owner->image, topic);
     int32_t self = ps->owner->node->id;
 
     p->throttled_leader =
-        topic_is_replica_throttled(image, topic, "leader.replication.throttled.replicas", p->id.index, self);
-    p->throttled_follower = topic_is_replica_throttled(
-        image, topic, "follower.replication.throttled.replicas", p->id.index, self);
+        setting_names_replica(settings, T_leader_replication_throttled_replicas, p->id.index, self);
+    p->throttled_follower =
+        setting_names_replica(settings, T_follower_replication_throttled_replicas, p->id.index, self);
 }
 
 void partition_configure(struct partitions *ps, struct partition *p, struct slice topic)

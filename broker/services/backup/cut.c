@@ -52,13 +52,6 @@ enum cut_step cut_step_of(struct slice topic)
     return slice_eq(topic, SLICE(REGISTRY_TOPIC)) ? CUT_SCHEMAS : CUT_DATA;
 }
 
-bool topic_is_being_restored(const struct image *image, struct slice topic)
-{
-    const struct slice point = image_config(image, CONFIG_TOPIC, topic, SETTING_RESTORE_POINT);
-
-    return point.p && slice_trim(point).len > 0;
-}
-
 /* ---- holds ---- */
 
 static void hold_begin(struct hold *h, int64_t attempt, int64_t ms)
@@ -149,7 +142,7 @@ static bool take_next_topic(struct cut_shard *s)
 
     s->topic = NULL;
     if (t && (s->in->step <= CUT_KEEP || s->in->step == (int8_t)cut_step_of(t->name)) &&
-        !topic_is_being_restored(s->held->image, t->name)) {
+        !topic_is_being_restored(s->held->config, s->held->image, t->name)) {
         s->topic = t;
         s->partitions = image_partitions_from(t, 0);
     }

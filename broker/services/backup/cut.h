@@ -20,8 +20,7 @@ enum cut_step {
 enum { REMOVAL_HOLD_MS = 10000, REMOVAL_HOLD_MAX_MS = 120000 };
 enum { COMMIT_HOLD_MS = 900 };
 
-enum cut_step cut_step_of(struct slice topic);
-bool topic_is_being_restored(const struct image *image, struct slice topic); /* no step marks it */
+enum cut_step cut_step_of(struct slice topic); /* but no step marks a topic that is being restored */
 
 struct request;
 void cut_serve(struct request *r); /* it is authorized, and this broker has a bucket */

@@ -34,15 +34,16 @@ void draft_drop_renewal(struct draft *d, struct draft_entry *e)
     e->renewal = NULL;
 }
 
-static void drop_deleted_entries(struct draft *d, const struct image *image)
+static void drop_deleted_entries(struct draft *d, const struct published *p)
 {
     int n = 0;
 
     for (int i = 0; i < d->entries.n; i++) {
         struct draft_entry *e = &d->entries.v[i];
-        const struct image_topic *t = image_topic_by_id(image, e->series.saved.topic);
+        const struct image_topic *t = image_topic_by_id(p->image, e->series.saved.topic);
 
-        if (t && image_partition(t, e->series.saved.index) && !topic_is_being_restored(image, t->name))
+        if (t && image_partition(t, e->series.saved.index) &&
+            !topic_is_being_restored(p->config, p->image, t->name))
             d->entries.v[n++] = *e;
         else
             draft_drop_renewal(d, e);
@@ -50,18 +51,11 @@ static void drop_deleted_entries(struct draft *d, const struct image *image)
     d->entries.n = n;
 }
 
-static bool topic_has_backup(const struct image *image, struct slice topic)
-{
-    const struct slice enabled = image_config(image, CONFIG_TOPIC, topic, "backup.enable");
-
-    return !enabled.p || slice_is_true(enabled);
-}
-
 /* Adds new entries after the `n_sorted` old ones. */
 static void follow_topic(struct draft *d, int n_sorted, const struct published *p,
                          const struct image_topic *t)
 {
-    const bool keeps_records = topic_has_backup(p->image, t->name);
+    const bool keeps_records = setting_bool(settings_of(p->config, p->image, t->name), T_backup_enable);
     const enum cut_step step = cut_step_of(t->name);
     const struct image_partition *ip;
     struct log_config settings;
@@ -87,10 +81,10 @@ void draft_follow_image(struct draft *d, const struct published *p)
 {
     const struct image_topic *t;
 
-    drop_deleted_entries(d, p->image);
+    drop_deleted_entries(d, p);
     const int n_sorted = d->entries.n;
     for (struct image_topics it = image_topics_from(p->image, SLICE_NULL); (t = image_topics_next(&it));)
-        if (!topic_is_being_restored(p->image, t->name))
+        if (!topic_is_being_restored(p->config, p->image, t->name))
             follow_topic(d, n_sorted, p, t);
     if (d->entries.n > n_sorted)
         qsort(d->entries.v, (size_t)d->entries.n, sizeof(*d->entries.v), compare_entries);

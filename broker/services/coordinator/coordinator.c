@@ -8,6 +8,7 @@
 #include "broker/services/coordinator/calls.h"
 #include "broker/services/step/java_hash.h"
 #include "broker/services/step/owner.h"
+#include "config/topic_config.h"
 #include "proto/restore_codes.h"
 
 enum {
@@ -679,20 +680,18 @@ static const struct image_partition *partition_if_led_here(const struct coordina
 }
 
 /* NULL also while it is being restored. */
-static const struct image_topic *find_open_topic(const struct image *image, struct slice name)
+static const struct image_topic *find_open_topic(const struct published *p, struct slice name)
 {
-    return image_config(image, CONFIG_TOPIC, name, SETTING_RESTORE_POINT).len
-               ? NULL
-               : image_topic_by_name(image, name);
+    return topic_is_being_restored(p->config, p->image, name) ? NULL : image_topic_by_name(p->image, name);
 }
 
 /* Stops the coordinators of partitions whose leader or epoch has changed, and starts those of partitions that this broker now leads. */
 static void follow_leaders(struct coordinator_set *set, const struct published *old,
                            const struct published *now)
 {
-    const struct image_topic *topic = find_open_topic(now->image, SLICE(set->kind->topic));
+    const struct image_topic *topic = find_open_topic(now, SLICE(set->kind->topic));
 
-    if (set->stopped || (old && topic == find_open_topic(old->image, SLICE(set->kind->topic)) &&
+    if (set->stopped || (old && topic == find_open_topic(old, SLICE(set->kind->topic)) &&
                          set->registered == partitions_registered(set->owner->partitions)))
         return;
     set->registered = partitions_registered(set->owner->partitions);

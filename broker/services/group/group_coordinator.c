@@ -153,7 +153,7 @@ static const struct {
 
 static int32_t read_bounded(const struct serving_loop *owner, struct slice group, struct bounded_setting id)
 {
-    int64_t value = group_setting(owner->config, owner->image, group, id.group, owner->node->heap);
+    int64_t value = setting_int(settings_of(owner->config, owner->image, group), id.group);
     int64_t min = config_int(owner->config, id.min), max = config_int(owner->config, id.max);
 
     return (int32_t)(value < min ? min : value > max ? max : value);
@@ -184,18 +184,16 @@ static struct streams_settings read_streams_settings(void *arg, struct slice gro
 {
     const struct group_shared *shared = arg;
     const struct config *c = shared->owner->config;
-    const struct image *image = shared->owner->image;
-    struct config_list tags =
-        group_setting_value(c, image, group, G_streams_rack_aware_assignment_tags, a).list;
-    int64_t standbys = group_setting_value(c, image, group, G_streams_num_standby_replicas, a).i;
+    const struct settings settings = settings_of(c, shared->owner->image, group);
+    struct config_list tags = setting_list(settings, G_streams_rack_aware_assignment_tags, a);
+    int64_t standbys = setting_int(settings, G_streams_num_standby_replicas);
     int64_t most = config_int(c, C_group_streams_max_standby_replicas);
 
-    return (struct streams_settings){
-        .standbys = (int32_t)(standbys < most ? standbys : most),
-        .initial_delay_ms =
-            (int32_t)group_setting_value(c, image, group, G_streams_initial_rebalance_delay_ms, a).i,
-        .tags = tags.v,
-        .tags_n = tags.n};
+    return (struct streams_settings){.standbys = (int32_t)(standbys < most ? standbys : most),
+                                     .initial_delay_ms =
+                                         (int32_t)setting_int(settings, G_streams_initial_rebalance_delay_ms),
+                                     .tags = tags.v,
+                                     .tags_n = tags.n};
 }
 
 static struct group_config read_group_config(struct group_shared *shared)

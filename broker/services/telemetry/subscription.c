@@ -2,6 +2,7 @@
 #include "base/text/ip.h"
 #include "base/text/regex.h"
 #include "base/text/text.h"
+#include "config/settings.h"
 #include <stdio.h>
 
 enum { INTERVAL_MS_MAX = 300000 }; /* as in Kafka, a subscription can only shorten it */
@@ -95,16 +96,6 @@ static void prefix_add(struct prefixes *to, struct slice prefix, struct arena *a
         *vector_insert(a, to, at) = arena_copy(a, prefix);
 }
 
-static struct config_value read_setting(const struct image *image, const struct config *config,
-                                        struct slice subscription, enum config_id id, struct arena *a)
-{
-    const char *name = config_row(id)->name;
-    const struct config_entry own = {.name = SLICE(name),
-                                     .value = image_config(image, CONFIG_CLIENT_METRICS, subscription, name)};
-
-    return config_resource_value(config, &own, own.value.p ? 1 : 0, id, a);
-}
-
 struct subscription subscription_match(const struct image *image, const struct config *config,
                                        const struct client_identity *client, struct arena *a)
 {
@@ -116,11 +107,13 @@ struct subscription subscription_match(const struct image *image, const struct c
 
     arena_init(&scratch, a->heap, SIZE_MAX);
     for (int n = 0; n < SUBSCRIPTIONS_MAX && (name = next_name(&walk, name)).p; n++) {
+        const struct settings settings = settings_of(config, image, name);
+
         arena_reset(&scratch);
-        if (!client_matches(read_setting(image, config, name, M_match, &scratch).list, client, a->heap))
+        if (!client_matches(setting_list(settings, M_match, &scratch), client, a->heap))
             continue;
-        const struct config_list metrics = read_setting(image, config, name, M_metrics, &scratch).list;
-        const int64_t interval_ms = read_setting(image, config, name, M_interval_ms, &scratch).i;
+        const struct config_list metrics = setting_list(settings, M_metrics, &scratch);
+        const int64_t interval_ms = setting_int(settings, M_interval_ms);
 
         for (int i = 0; i < metrics.n && prefixes < PREFIXES_MAX; i++, prefixes++)
             prefix_add(&s.metrics, SLICE(metrics.v[i]), a);

@@ -1,6 +1,7 @@
 #include "tests/unit/config/setting_reads.h"
 #include "broker/control/controller/control.h"
 #include "config/rows.h"
+#include "config/settings.h"
 
 static struct watch {
     const struct weir_node *node; /* NULL: nothing is counted */
@@ -54,16 +55,34 @@ const char *__wrap_config_listener_value(const struct config *c, const char *lis
     return __real_config_listener_value(c, listener, setting);
 }
 
-WRAP(config_resource_value);
-struct config_value __wrap_config_resource_value(const struct config *c, const struct config_entry *own,
-                                                 int n, enum config_id id, struct arena *a)
+/* A read from an image shows in image_config(). */
+static void note_setting_read(struct settings s, enum config_id id)
 {
-    for (int i = 0; is_in_force(c) && id == watch.id && i < n; i++)
-        watch.reads += slice_is(own[i].name, config_row(id)->name);
+    for (int i = 0; is_in_force(s.config) && id == watch.id && i < s.n_entries; i++)
+        watch.reads += slice_is(s.entries[i].name, config_row(id)->name);
     for (int i = 0; watch.node && i < config_synonyms_count; i++)
         if (config_synonyms[i].of == id)
-            note_broker_read(c, config_synonyms[i].broker);
-    return __real_config_resource_value(c, own, n, id, a);
+            note_broker_read(s.config, config_synonyms[i].broker);
+}
+
+#define WRAP_SETTING(type, name)                                                                             \
+    WRAP(name);                                                                                              \
+    type __wrap_##name(struct settings s, enum config_id id)                                                 \
+    {                                                                                                        \
+        note_setting_read(s, id);                                                                            \
+        return __real_##name(s, id);                                                                         \
+    }
+
+WRAP_SETTING(int64_t, setting_int)
+WRAP_SETTING(bool, setting_bool)
+WRAP_SETTING(double, setting_double)
+WRAP_SETTING(struct slice, setting_str)
+
+WRAP(setting_list);
+struct config_list __wrap_setting_list(struct settings s, enum config_id id, struct arena *a)
+{
+    note_setting_read(s, id);
+    return __real_setting_list(s, id, a);
 }
 
 WRAP(image_config);

@@ -1,4 +1,5 @@
 #include "config/rows.h"
+#include "config/topic_config.h"
 #include "log/log.h"
 #include "metadata/controller.h"
 #include "tests/unit/config/config_world.h"
@@ -47,20 +48,20 @@ TEST(config, topics_fall_back_to_synonyms)
                                  entry("log.durable", "false"), entry("internal.segment.bytes", "1000")};
     struct log_config log;
 
-    config_fill_log_config(c, NULL, 0, &log);
+    config_fill_log_config(settings_of_entries(c, NULL, 0), &log);
     CHECK_EQ(log.retention_ms, 120000);
     CHECK_EQ(log.segment_ms, 3 * 3600000);
     CHECK_EQ(log.max_message_bytes, 5000);
     CHECK_EQ(log.flush_ms, 9);
     CHECK(log.cleanup_compact && !log.cleanup_delete && log.durable);
     CHECK(log.recompress && log.codec == CODEC_ZSTD && log.codec_level == 3);
-    config_fill_log_config(c, own, 5, &log);
+    config_fill_log_config(settings_of_entries(c, own, 5), &log);
     CHECK_EQ(log.max_message_bytes, 6000);
     CHECK_EQ(log.segment_bytes, 1000);
     CHECK(log.cleanup_compact && log.cleanup_delete && !log.durable);
     CHECK(log.codec == CODEC_GZIP && log.codec_level == INT_MIN);
     c = small_load(&w, "");
-    config_fill_log_config(c, NULL, 0, &log);
+    config_fill_log_config(settings_of_entries(c, NULL, 0), &log);
     CHECK_EQ(log.retention_ms, 604800000);
     CHECK_EQ(log.flush_ms, INT64_MAX);
     CHECK(!log.recompress && log.cleanup_delete && !log.durable && !log.append_time);

@@ -1,5 +1,6 @@
 /* Settings that a cluster brings along from Kafka 3. */
 #include "config/rows.h"
+#include "config/topic_config.h"
 #include "log/log.h"
 #include "tests/unit/config/config_world.h"
 #include <stdio.h>
@@ -27,7 +28,7 @@ TEST(kafka_3_settings, a_topic_keeps_its_small_segments)
     struct small_world w;
     struct log_config log;
 
-    config_fill_log_config(small_config(&w, ""), &own, 1, &log);
+    config_fill_log_config(settings_of_entries(small_config(&w, ""), &own, 1), &log);
     CHECK_EQ(log.segment_bytes, 5000);
     heap_drop(w.heap);
 }

@@ -54,13 +54,17 @@ struct letter_write {
     const void *in;
 };
 
-struct slice dead_letter_topic(const struct image *image, struct slice group_id)
+struct slice dead_letter_topic(struct settings group)
 {
-    struct slice name =
-        image_config(image, CONFIG_GROUP, group_id, config_row(G_errors_deadletterqueue_topic_name)->name);
+    return image_feature(group.image, FEATURE_SHARE) >= SHARE_VERSION_DEAD_LETTERS
+               ? setting_str(group, G_errors_deadletterqueue_topic_name)
+               : SLICE("");
+}
 
-    return name.p && image_feature(image, FEATURE_SHARE) >= SHARE_VERSION_DEAD_LETTERS ? slice_trim(name)
-                                                                                       : SLICE("");
+/* Of the topic or of the group of a write. */
+static struct settings settings_in_force(const struct letter_write *w, struct slice resource)
+{
+    return settings_of(w->all->owner->config, w->all->owner->image, resource);
 }
 
 /* ---- the end of a write ---- */
@@ -160,13 +164,10 @@ static void queue_request(struct letter_write *w, int32_t broker, int16_t api_ke
 
 static bool topic_validates_schemas(const struct letter_write *w)
 {
-    const struct image *image = w->all->owner->image;
-    const struct slice keys =
-        image_config(image, CONFIG_TOPIC, w->topic, config_row(T_confluent_key_schema_validation)->name);
-    const struct slice values =
-        image_config(image, CONFIG_TOPIC, w->topic, config_row(T_confluent_value_schema_validation)->name);
+    const struct settings topic = settings_in_force(w, w->topic);
 
-    return (keys.p && slice_is_true(keys)) || (values.p && slice_is_true(values));
+    return setting_bool(topic, T_confluent_key_schema_validation) ||
+           setting_bool(topic, T_confluent_value_schema_validation);
 }
 
 static const char *produce_advice(const struct letter_write *w, enum err err)
@@ -374,8 +375,7 @@ static void write_to_topic(struct letter_write *w, const struct image_topic *top
     w->leader = ip->leader;
     topic_log_config(owner->config, owner->image, w->topic, &settings);
     w->batch.bytes_max = (size_t)(settings.max_message_bytes < memory ? settings.max_message_bytes : memory);
-    if (group_setting(owner->config, owner->image, w->batch.group_id,
-                      G_errors_deadletterqueue_copy_record_enable, owner->node->heap)) {
+    if (setting_bool(settings_in_force(w, w->batch.group_id), G_errors_deadletterqueue_copy_record_enable)) {
         w->originals.deadline = loop_now(owner->loop) + BUCKET_WAIT_MS * NS_PER_MS;
         read_originals(&w->originals);
         return;
@@ -402,8 +402,6 @@ static void check_topic_and_write(struct letter_write *w)
     const struct serving_loop *owner = w->all->owner;
     const struct image_topic *topic = image_topic_by_name(owner->image, w->topic);
     struct slice prefix = SLICE(config_str(owner->config, C_errors_deadletterqueue_topic_name_prefix));
-    struct slice enabled = image_config(owner->image, CONFIG_TOPIC, w->topic,
-                                        config_row(T_errors_deadletterqueue_group_enable)->name);
 
     if (!topic_name_ok(w->topic) || !slice_eq(slice_head(w->topic, prefix.len), prefix))
         fail_write(w, E_INVALID_TOPIC_EXCEPTION,
@@ -420,7 +418,7 @@ static void check_topic_and_write(struct letter_write *w)
     else if (!topic)
         fail_write(w, E_UNKNOWN_TOPIC_OR_PARTITION,
                    "create that topic with errors.deadletterqueue.group.enable=true");
-    else if (!enabled.p || !slice_is_true(enabled))
+    else if (!setting_bool(settings_in_force(w, w->topic), T_errors_deadletterqueue_group_enable))
         fail_write(w, E_INVALID_CONFIG, "set errors.deadletterqueue.group.enable=true for that topic");
     else
         write_to_topic(w, topic);
@@ -452,7 +450,8 @@ static void begin_write(struct dead_letter_source *s)
     sender_add(&s->all->sender, &w->item, s->client->user, SEND_NO_TIMEOUT);
     arena_init(&w->arena, owner->node->heap, SIZE_MAX);
     bytes_init(&w->batch.bytes, owner->node->heap);
-    w->topic = arena_copy(&w->arena, dead_letter_topic(owner->image, s->group_id));
+    w->topic =
+        arena_copy(&w->arena, dead_letter_topic(settings_of(owner->config, owner->image, s->group_id)));
     if (from)
         collect_ranges(&w->batch, s->in_flight);
     /* A letter about a letter would come back to the group, without end. */

@@ -15,6 +15,7 @@
 #include "broker/node/partition_id.h"
 #include "broker/services/share/leader/in_flight.h"
 #include "broker/services/share/leader/share_client.h"
+#include "config/settings.h"
 #include "net/backoff.h"
 
 /* A share partition, as the writer sees it. */
@@ -35,7 +36,7 @@ struct dead_letter_source {
 };
 
 /* Returns the group's dead-letter topic. Empty: it has none, or share.version is below 2. */
-struct slice dead_letter_topic(const struct image *image, struct slice group_id);
+struct slice dead_letter_topic(struct settings group);
 
 void dead_letters_attach(struct dead_letters *all, struct dead_letter_source *s);
 void dead_letters_wake(struct dead_letter_source *s); /* call it when records are stored as ARCHIVING */

@@ -1,12 +1,12 @@
 #include "broker/services/share/leader/share_settings.h"
 #include "base/text/text.h"
 #include "broker/services/share/leader/dead_letters.h"
-#include "config/topic_config.h"
+#include "config/settings.h"
 
 static int64_t bounded_setting(const struct serving_loop *here, struct slice group_id, enum config_id id,
                                enum config_id min, enum config_id max)
 {
-    int64_t value = group_setting(here->config, here->image, group_id, id, here->node->heap);
+    int64_t value = setting_int(settings_of(here->config, here->image, group_id), id);
     int64_t low = config_int(here->config, min), high = config_int(here->config, max);
 
     return value < low ? low : value > high ? high : value;
@@ -21,11 +21,11 @@ int32_t share_lock_duration_ms(const struct serving_loop *here, struct slice gro
 
 struct share_settings share_settings_of(const struct serving_loop *here, struct slice group_id)
 {
-    struct slice isolation = image_config(here->image, CONFIG_GROUP, group_id, "share.isolation.level");
-    struct slice reset = image_config(here->image, CONFIG_GROUP, group_id, "share.auto.offset.reset");
-    struct share_settings s = {.reads_committed = slice_is(slice_trim(isolation), "read_committed")};
+    const struct settings group = settings_of(here->config, here->image, group_id);
+    struct share_settings s = {.reads_committed =
+                                   slice_is(setting_str(group, G_share_isolation_level), "read_committed")};
 
-    if (!offset_reset_parse(slice_trim(reset), &s.reset))
+    if (!offset_reset_parse(setting_str(group, G_share_auto_offset_reset), &s.reset))
         s.reset.to = RESET_TO_LATEST;
     s.rules.lock_ms = share_lock_duration_ms(here, group_id);
     s.rules.max_locks = bounded_setting(here, group_id, G_share_partition_max_record_locks,
@@ -34,8 +34,7 @@ struct share_settings share_settings_of(const struct serving_loop *here, struct 
     s.rules.delivery_limit = (int16_t)bounded_setting(here, group_id, G_share_delivery_count_limit,
                                                       C_group_share_min_delivery_count_limit,
                                                       C_group_share_max_delivery_count_limit);
-    s.rules.may_renew = group_setting(here->config, here->image, group_id, G_share_renew_acknowledge_enable,
-                                      here->node->heap);
-    s.rules.has_dead_letters = dead_letter_topic(here->image, group_id).len > 0;
+    s.rules.may_renew = setting_bool(group, G_share_renew_acknowledge_enable);
+    s.rules.has_dead_letters = dead_letter_topic(group).len > 0;
     return s;
 }

@@ -1,5 +1,6 @@
 /* The pure parts of the balancer: its sense of time, and the plan of a round. */
 #include "broker/control/balancer/round.h"
+#include "tests/unit/config/config_world.h"
 #include "tests/unit/metadata/cluster_world.h"
 
 enum { SETTLE_MS = 10, REPLACE_MS = 100 };
@@ -66,13 +67,24 @@ static void start(struct cluster *c, int32_t kafka_broker)
     cluster_join(c, 4, NULL);
 }
 
+static const struct config *default_config(void)
+{
+    static struct small_world w;
+    static const struct config *config;
+
+    if (!config)
+        config = small_config(&w, "");
+    return config;
+}
+
 static struct round_input input_of(struct cluster *c)
 {
     static struct DescribeLogDirsResponse_DescribeLogDirsResult dir = {.total_bytes = 1LL << 40,
                                                                        .usable_bytes = 1LL << 40};
     static const struct DescribeLogDirsResponse DIRS = {.results = {&dir, 1}};
     static const struct NodeStatusResponse STATUS;
-    struct round_input in = {.image = ctl_image(c->w.c), .mode = BALANCER_ON, .moves_max = 1};
+    struct round_input in = {
+        .image = ctl_image(c->w.c), .config = default_config(), .mode = BALANCER_ON, .moves_max = 1};
 
     for (int id = 1; id <= 4; id++)
         *vector_add(&c->w.arena, &in.brokers) =

@@ -1,0 +1,120 @@
+#include "config/settings.h"
+#include "base/check.h"
+#include "config/rows.h"
+#include <stdio.h>
+
+/* The text that is set for the resource itself; null: there is none. */
+static struct slice own_text(struct settings s, enum config_id id)
+{
+    const struct config_row *row = config_row(id);
+
+    ASSERT(row->resource != CONFIG_BROKER);
+    if (s.image)
+        return image_config(s.image, row->resource, s.resource, row->name);
+    const struct slice name = SLICE(row->name);
+    for (int i = 0; i < s.n_entries; i++)
+        if (s.entries[i].value.p && slice_eq(s.entries[i].name, name))
+            return s.entries[i].value;
+    return SLICE_NULL;
+}
+
+static bool is_valid(enum config_id id, struct slice text, struct arena *a, struct config_value *out)
+{
+    char why[256];
+
+    return text.p && config_parse(config_row(id), text, a, out, why, sizeof(why));
+}
+
+/* Like own_text(), but null if the text is invalid. If it is a valid number or boolean, *out has it. */
+static struct slice valid_own_text(struct settings s, enum config_id id, struct config_value *out)
+{
+    struct slice text = own_text(s, id);
+    struct arena scratch;
+
+    if (!text.p)
+        return text;
+    arena_init(&scratch, s.config->heap, SIZE_MAX);
+    if (!is_valid(id, text, &scratch, out))
+        text = SLICE_NULL;
+    arena_drop(&scratch);
+    return text;
+}
+
+int64_t setting_int(struct settings s, enum config_id id)
+{
+    struct config_value own;
+
+    return valid_own_text(s, id, &own).p ? own.i : config_int(s.config, id);
+}
+
+bool setting_bool(struct settings s, enum config_id id)
+{
+    struct config_value own;
+
+    return valid_own_text(s, id, &own).p ? own.i != 0 : config_bool(s.config, id);
+}
+
+double setting_double(struct settings s, enum config_id id)
+{
+    struct config_value own;
+
+    return valid_own_text(s, id, &own).p ? own.d : config_double(s.config, id);
+}
+
+struct slice setting_str(struct settings s, enum config_id id)
+{
+    const struct slice own = valid_own_text(s, id, &(struct config_value){0});
+    const char *preset = config_str(s.config, id);
+
+    return own.p ? slice_trim(own) : preset ? SLICE(preset) : SLICE_NULL;
+}
+
+struct config_list setting_list(struct settings s, enum config_id id, struct arena *a)
+{
+    struct config_value own;
+
+    return is_valid(id, own_text(s, id), a, &own) ? own.list : config_list(s.config, id);
+}
+
+bool setting_is_null(struct settings s, enum config_id id)
+{
+    return !valid_own_text(s, id, &(struct config_value){0}).p && config_is_null(s.config, id);
+}
+
+const char *setting_shown(struct settings s, enum config_id id, struct arena *a)
+{
+    struct config_value own;
+
+    return config_print(config_row(id), is_valid(id, own_text(s, id), a, &own) ? &own : &s.config->value[id],
+                        a);
+}
+
+/* Searches the list as text, which is much faster than splitting a long list for each partition of a topic. */
+static bool list_has(struct slice list, struct slice item)
+{
+    const uint8_t *end = list.p + list.len, *at = list.p;
+
+    while ((at = memmem(at, (size_t)(end - at), item.p, item.len))) {
+        const uint8_t *comma = memrchr(list.p, ',', (size_t)(at - list.p)),
+                      *from = comma ? comma + 1 : list.p;
+        struct slice rest = slice_of(from, (size_t)(end - from)), one;
+
+        if (slice_cut(&rest, ',', &one) && slice_eq(slice_trim(one), item))
+            return true;
+        if (!rest.p)
+            break;
+        at = rest.p;
+    }
+    return false;
+}
+
+/* The list is "*" or "partition:broker,…": it was checked when it was set. */
+bool setting_names_replica(struct settings s, enum config_id id, int32_t partition, int32_t broker)
+{
+    const struct slice list = own_text(s, id);
+    char pair[32];
+    int n = snprintf(pair, sizeof(pair), "%d:%d", partition, broker);
+
+    ASSERT(config_row(id)->rules & THROTTLED);
+    return list.p && (list_has(list, SLICE("*")) || list_has(list, slice_of(pair, (size_t)n)));
+}

@@ -51,28 +51,28 @@ const struct config_row *config_row(enum config_id id)
     return &rows[id];
 }
 
-/* A binary search, because a request may name a hundred thousand settings. The rows of a resource are
- * adjacent and sorted by name, which a test checks. */
+/* The order in which config.def has the resources. */
+static int place_of(enum config_resource resource)
+{
+    static const enum config_resource order[] = {CONFIG_BROKER, CONFIG_TOPIC, CONFIG_GROUP,
+                                                 CONFIG_CLIENT_METRICS};
+    int place = 0;
+
+    while (place < (int)(sizeof(order) / sizeof(order[0])) && order[place] != resource)
+        place++;
+    return place;
+}
+
+/* A binary search, because a request may name a hundred thousand settings. The rows are sorted by resource and then by name, which a
+ * test checks. */
 enum config_id config_find(enum config_resource resource, struct slice name)
 {
-    static const struct {
-        enum config_resource of;
-        int from, to;
-    } parts[] = {
-        {CONFIG_BROKER, 0, T_backup_enable},
-        {CONFIG_TOPIC, T_backup_enable, G_consumer_assignment_interval_ms},
-        {CONFIG_GROUP, G_consumer_assignment_interval_ms, M_interval_ms},
-        {CONFIG_CLIENT_METRICS, M_interval_ms, CONFIG_COUNT},
-    };
-    int low = 0, high = 0;
+    int low = 0, high = CONFIG_COUNT;
 
-    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
-        if (parts[i].of == resource) {
-            low = parts[i].from;
-            high = parts[i].to;
-        }
     while (low < high) {
-        int mid = low + (high - low) / 2, order = slice_cmp(name, SLICE(rows[mid].name));
+        const int mid = low + (high - low) / 2;
+        const int order = resource == rows[mid].resource ? slice_cmp(name, SLICE(rows[mid].name))
+                                                         : place_of(resource) - place_of(rows[mid].resource);
 
         if (order == 0)
             return (enum config_id)mid;

@@ -251,6 +251,7 @@ struct config_row {
     double max;
     const char *words;   /* the values, or elements of a list, that are allowed; NULL: any */
     unsigned rules;      /* enum config_rule in rows.h */
+    bool is_internal;    /* it holds state that weir writes, so lists for operators leave it out */
     const char *idle;    /* why other values than the default have no effect; NULL: they have one */
     const char *refused; /* why other values than the default aren't accepted; NULL: they are */
     const char *builtin; /* the exceptions from `idle` or `refused`: comma-separated */

@@ -13,6 +13,7 @@
 #define ONE_OF_CASELESS(w)          ANY, .words = (w), .rules = CASELESS
 #define LIST_OF(w, r)               ANY, .words = (w), .rules = (r)
 #define WORKS                       .idle = NULL
+#define INTERNAL                    .is_internal = true
 #define IDLE(why)                   .idle = (why)
 #define IDLE_EXCEPT(values, why)    .builtin = (values), .idle = (why)
 #define REFUSED(why)                .refused = (why)
@@ -114,7 +115,7 @@ const char *config_nearest_name(enum config_resource resource, struct slice name
     if (name.len > NAME_LEN_MAX)
         return NULL;
     for (int id = 0; id < CONFIG_COUNT; id++) {
-        if (rows[id].resource != resource)
+        if (rows[id].resource != resource || rows[id].is_internal)
             continue;
         int d = slice_edit_distance(name, SLICE(rows[id].name));
         const char *dot = strchr(rows[id].name, '.');

@@ -375,14 +375,14 @@ def check_ignored(root, files):
 
 
 def check_settings(root, files):
-    """A row of config.def that says WORKS is read: by its number, or as the topic's setting that it stands in for."""
+    """A row of config.def that says WORKS or INTERNAL is read: by its number, or as the topic's setting that it stands in for."""
     table = read(root, "config/config.def")
     code = "".join(read(root, p) for p in sources(files) if p.split("/")[0] in PRODUCT)
     used = set(re.findall(r"\b[CTG]_[a-z0-9_]+", code))
     used |= {by for of, by in re.findall(r"^SYNONYM\((\w+), (\w+),", table, re.M) if of in used}
     for kind, name, text, rest in re.findall(r'^(BROKER|TOPIC|GROUP)\((\w+), "([^"]+)"(.*?)(?=^[A-Z]+\(|^/\*|\Z)', table, re.M | re.S):
         read_here = f"{'C' if kind == 'BROKER' else kind[0]}_{name}" in used or f'"{text}"' in code
-        if "WORKS" in rest and not read_here:
+        if re.search(r"\b(WORKS|INTERNAL)\b", rest) and not read_here:
             yield f"{text} is said to work, and no code reads it"
 
 

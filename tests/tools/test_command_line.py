@@ -100,6 +100,11 @@ def test_settings_explains_the_settings_that_match_a_word():
     assert "no setting has" in weir("settings", "nobody", code=1).stderr
 
 
+def test_settings_explains_internal_state_only_for_its_whole_name():
+    assert "balancer.moves" not in weir("settings").stdout + weir("settings", "balancer").stdout
+    assert "balancer.moves" in weir("settings", "balancer.moves").stdout
+
+
 @pytest.mark.parametrize("line, same, text", [
     ("help topics", "topics --help", "--create"),
     ("help kafka-topics.sh", "topics -h", "--create"),

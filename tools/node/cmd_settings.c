@@ -42,6 +42,12 @@ static enum config_update update_mode(enum config_id id)
     return config_is_throttle_rate(id) ? CONFIG_CLUSTER_WIDE : config_row(id)->update;
 }
 
+/* `weir configs` may show an internal setting, so its whole name still gets an explanation. */
+static bool is_asked_for(const struct config_row *setting, const char *word)
+{
+    return setting->is_internal ? strcmp(setting->name, word) == 0 : strstr(setting->name, word) != NULL;
+}
+
 static void explain_settings(struct tool *t, const char *word)
 {
     static const struct column columns[] = {
@@ -57,7 +63,7 @@ static void explain_settings(struct tool *t, const char *word)
     for (int i = 0; i < CONFIG_COUNT; i++) {
         const struct config_row *setting = config_row((enum config_id)i);
 
-        if (!strstr(setting->name, word))
+        if (!is_asked_for(setting, word))
             continue;
         found++;
         row_begin(r, NULL);

@@ -86,6 +86,13 @@ TEST(config, settings_are_found_by_name)
     CHECK_EQ(config_find(CONFIG_CLIENT_METRICS, SLICE("zzz")), CONFIG_COUNT);
 }
 
+/* A misspelt name doesn't lead an operator to a setting that only weir writes. */
+TEST(config, internal_settings_are_not_suggested)
+{
+    CHECK_STR(config_nearest_name(CONFIG_BROKER, SLICE("balancer.moves.")), "balancer.mode");
+    CHECK(!config_nearest_name(CONFIG_TOPIC, SLICE("restore.points")));
+}
+
 static clock_t load_unknown_settings(int n)
 {
     struct small_world w;

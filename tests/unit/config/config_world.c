@@ -85,3 +85,12 @@ struct config *small_config(struct small_world *w, const char *text)
         test_fail(__FILE__, __LINE__, "%.*s", (int)w->why.len, (char *)w->why.p);
     return c;
 }
+
+int count_listed_topic_settings(void)
+{
+    int n = 0;
+
+    for (enum config_id id = 0; id < CONFIG_COUNT; id++)
+        n += config_row(id)->resource == CONFIG_TOPIC && id != T_internal_segment_bytes;
+    return n;
+}

@@ -19,3 +19,5 @@ struct config *small_load_bare(struct small_world *w, const char *text, const ch
 bool text_contains(const struct bytes *b, const char *part);
 /* small_world_init() and small_load(), for a text that must be valid. heap_drop(w->heap) frees everything. */
 struct config *small_config(struct small_world *w, const char *text);
+/* How many settings DescribeConfigs and CreateTopics list for a topic: all but internal.segment.bytes. */
+int count_listed_topic_settings(void);

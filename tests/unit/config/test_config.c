@@ -299,7 +299,7 @@ TEST(config, descriptions_name_sources_and_synonyms)
     arena_init(&a, w.heap, SIZE_MAX);
     c = config_with_dynamic(c, &cluster, 1, NULL, 0);
     v = config_describe(c, CONFIG_TOPIC, false, &own, 1, &a, &n);
-    CHECK_EQ(n, 43); /* Kafka's 38, and five of weir */
+    CHECK_EQ(n, count_listed_topic_settings());
     d = of(v, n, "retention.ms");
     CHECK_STR(d->value, "60");
     CHECK_EQ(d->source, CONFIG_FROM_TOPIC);
@@ -394,7 +394,7 @@ TEST(config, the_controller_gets_defaults_and_validation_of_settings)
             CHECK_STR(t.broker_name, "log.retention.ms");
         }
     }
-    CHECK_EQ(n, 43);
+    CHECK_EQ(n, count_listed_topic_settings());
     heap_drop(w.heap);
 }
 

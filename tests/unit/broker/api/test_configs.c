@@ -119,7 +119,7 @@ TEST(configs_api, describes_a_topic)
     CHECK(out.results.v[0].configs.v[0].documentation.len > 0);
     CHECK_EQ(out.results.v[0].configs.v[0].synonyms.n, 4);
     CHECK(slice_eq(out.results.v[0].configs.v[0].synonyms.v[1].value, SLICE("70")));
-    CHECK_EQ(describe(&a, CONFIG_TOPIC, "t", NULL).results.v[0].configs.n, 43);
+    CHECK_EQ(describe(&a, CONFIG_TOPIC, "t", NULL).results.v[0].configs.n, count_listed_topic_settings());
     api_world_drop(&a);
 }
 

@@ -1,5 +1,6 @@
 /* Tests CreateTopics, DeleteTopics, CreatePartitions and automatic topic creation on a whole node. */
 #include "tests/unit/broker/support/node_world.h"
+#include "tests/unit/config/config_world.h"
 
 static struct MetadataResponse_MetadataResponseTopic *topic_metadata(struct node_world *w, int i, int version,
                                                                      const char *name, bool create)
@@ -157,7 +158,8 @@ TEST(api_topics, every_create_topics_version_works)
         CHECK_EQ(out->topics.n, 2);
         CHECK_EQ(out->topics.v[0].error_code, 0);
         CHECK_EQ(out->topics.v[1].error_code, 17);
-        CHECK(version < 5 || (out->topics.v[0].configs.n == 43 && out->topics.v[0].num_partitions == 1));
+        CHECK(version < 5 || (out->topics.v[0].configs.n == count_listed_topic_settings() &&
+                              out->topics.v[0].num_partitions == 1));
         CHECK(uuid_is_zero(out->topics.v[0].topic_id) == (version < 7));
     }
     node_world_drop(w);

@@ -125,15 +125,6 @@ bool core_vote_affects_others(const struct core *c)
     return core_leads(c) ? c->voters.now.n > 1 : core_voted(c) > 0 && core_voted(c) != c->server_id;
 }
 
-bool core_is_in_election(const struct core *c)
-{
-    if (c->observes || c->voters.now.n == 1)
-        return false;
-    if (core_leads(c))
-        return core_committed(c) < core_barrier(c);
-    return core_voted(c) > 0 && core_position_after(c, core_last_index(c)).epoch < core_epoch(c);
-}
-
 bool core_is_transferring(const struct core *c)
 {
     return raft_transferee(&c->raft) != 0;

@@ -132,8 +132,6 @@ uint64_t core_barrier(const struct core *c);
 uint64_t core_match(const struct core *c, int32_t server);
 /* True if this server has voted for another one, or leads other voters. Other servers may then have entries of this epoch. */
 bool core_vote_affects_others(const struct core *c);
-/* True from this server's vote until it has an entry of that epoch; on the winner, until that entry has committed. */
-bool core_is_in_election(const struct core *c);
 bool core_is_transferring(const struct core *c);
 int core_catch_up_status(const struct core *c, int32_t server); /* RAFT_CATCH_UP_… */
 /* The offset at which the entry ends, and its epoch. An offset of -1 means that the entry isn't in memory. */

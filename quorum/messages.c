@@ -34,8 +34,6 @@ bool message_send(const struct quorum_env *env, int32_t node, int32_t epoch, Quo
 /* Returns false if the message was dropped. */
 static bool send_message(struct messages *m, struct envelope to, Quorum__Message out)
 {
-    if (m->abstains && out.kind_case == QUORUM__MESSAGE__KIND_VOTE)
-        return false;
     out.sender = m->core->server_id;
     out.receiver = to.server;
     return to.node >= 0 && message_send(m->env, to.node, to.epoch, out);
@@ -257,8 +255,6 @@ static void notify_if_removed(struct messages *m, int32_t node, int32_t server)
  * EmptyDisk and TakeoverStatus. */
 static bool should_accept_message(struct messages *m, int32_t node, const Quorum__Message *in)
 {
-    if (m->abstains && in->kind_case == QUORUM__MESSAGE__KIND_VOTE)
-        return false;
     if (in->kind_case == QUORUM__MESSAGE__KIND_TAKEOVER_STATUS) /* its sender has no server id yet */
         return true;
     if (in->kind_case == QUORUM__MESSAGE__KIND_TAKEOVER_LOG ||

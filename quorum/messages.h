@@ -18,7 +18,6 @@ struct messages {
     const struct storage *storage;
     const struct delivery *delivery;
     struct peers *peers; /* is updated by each message */
-    bool abstains;       /* requests for votes are neither sent nor accepted */
 };
 
 /* Sends a message with the server ids that it has. Returns false if it was dropped. */

@@ -651,12 +651,6 @@ void quorum_confirm(struct quorum *q, struct quorum_confirm *c)
     schedule_deferred_work(q);
 }
 
-bool quorum_leave_elections(struct quorum *q)
-{
-    q->messages.abstains = q->phase != RUNNING || !core_is_in_election(&q->core);
-    return q->messages.abstains;
-}
-
 void quorum_end_waits(struct quorum *q)
 {
     ASSERT(!q->stopped);

@@ -270,9 +270,6 @@ static inline int quorum_view_voter(const struct quorum_view *v, int32_t node)
     return -1;
 }
 
-/* For a node that is about to stop: from now on it neither votes nor asks for votes. Returns false, and does nothing, while an election in
- * which it has voted is under way. A stop at that time would leave a file on the voters that weir 0.1.0 refuses (quorum_state.h). */
-bool quorum_leave_elections(struct quorum *q);
 /* Call this once when the node is about to stop. From then on a full disk is an error, also for writes that are waiting for space.
  * Unless it is the only voter, it no longer counts as the leader, and its submitted entries fail. */
 void quorum_end_waits(struct quorum *q);

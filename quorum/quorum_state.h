@@ -43,7 +43,7 @@ enum err quorum_state_write(struct io *io, const char *dir, const struct quorum_
  *
  *     {"writtenBy":"weir","leaderId":-1,"leaderEpoch":6,"votedId":-1,"votedDirectoryId":"AAAAAAAAAAAAAAAAAAAAAA","data_version":1}
  *
- * leaderEpoch is the first epoch in which Kafka may vote. The file doesn't stay longer, because weir 0.1.0 refuses a directory that has it.
+ * leaderEpoch is the first epoch in which Kafka may vote.
  * Kafka ignores writtenBy, and writes the file again without it at each start. That shows who has run here last. */
 
 #define KAFKA_STATE_FILE "quorum-state"

@@ -11,14 +11,6 @@
 #include "net/client/client_security.h"
 #include <stdio.h>
 
-static void finish_election(struct server *s, struct msg *call)
-{
-    if (s->node.control)
-        control_finish_election(s->node.control, call);
-    else
-        loop_return(call);
-}
-
 static void stop_monitor(struct server *s, struct msg *call)
 {
     if (s->node.monitor)
@@ -157,7 +149,6 @@ static void stop_handling_signals(struct server *s, struct msg *call)
 const struct stage STOP_STAGES[] = {
     /* Take no new work. */
     {.control = stop_monitor},
-    {.control = finish_election},
     {.acceptor = close_listeners},
     /* Respond to the requests that wait, and close the connections. This is one stage, so that a slow disk or name server keeps no
      * connection open. */

@@ -249,39 +249,6 @@ static void on_quorum_stopped(struct msg *msg)
     loop_return(c->stopped);
 }
 
-enum { ELECTION_POLL_MS = 2, ELECTION_WAIT_MS = 1000 };
-
-struct election_wait {
-    struct timer timer;
-    struct control *control;
-    struct msg *call;
-    int64_t until_ns;
-};
-
-static void poll_election(struct timer *timer)
-{
-    struct election_wait *w = container_of(timer, struct election_wait, timer);
-    struct control *c = w->control;
-
-    if (!quorum_leave_elections(c->quorum) && loop_now(c->loop) < w->until_ns) {
-        timer_set(c->loop, timer, loop_now(c->loop) + ELECTION_POLL_MS * NS_PER_MS);
-        return;
-    }
-    loop_return(w->call);
-    heap_free(c->node->heap, w);
-}
-
-void control_finish_election(struct control *c, struct msg *call)
-{
-    struct election_wait *w = heap_alloc(c->node->heap, sizeof(*w));
-
-    *w = (struct election_wait){.timer.fire = poll_election,
-                                .control = c,
-                                .call = call,
-                                .until_ns = loop_now(c->loop) + ELECTION_WAIT_MS * NS_PER_MS};
-    poll_election(&w->timer);
-}
-
 void control_end_calls(struct control *c, struct msg *call)
 {
     struct call_group *g = call_group_new(c->node->heap, c->loop, call);

@@ -154,8 +154,6 @@ void control_set_broker_epoch(struct control *c, int64_t epoch);
 /* The stop has three steps. Each returns `call` when it has finished.
  * 1. Ends all requests that wait for disk space or for another node. Afterwards they need no other loop any more. */
 void control_end_calls(struct control *c, struct msg *call);
-/* Call this before the listeners close. It waits up to a second for quorum_leave_elections(). */
-void control_finish_election(struct control *c, struct msg *call);
 /* 2. Closes the connections to the other voters; nothing commits from then on. No request from a voter may be in progress, and net[0]
  * must still run. */
 void control_disconnect(struct control *c, struct msg *call);

@@ -18,7 +18,7 @@ static bool has_kafka_state(struct vworld *w, int node)
 }
 
 /* A voter whose log lacks the epoch of its vote keeps Kafka out of that epoch, also after a power cut. Once the log has caught up, the
- * file is gone, because weir 0.1.0 would refuse it. */
+ * file is gone. */
 TEST(way_back, kafka_does_not_vote_again_in_the_epoch_of_a_vote)
 {
     char text[200] = "", expected[200];
@@ -53,59 +53,6 @@ TEST(way_back, kafka_does_not_vote_again_in_the_epoch_of_a_vote)
     vworld_write(&w, 1);
     vworld_agree(&w);
     CHECK(!has_kafka_state(&w, 1) && !has_kafka_state(&w, 2) && !has_kafka_state(&w, 3));
-    vworld_drop(&w);
-}
-
-static const struct {
-    int first; /* which of the two remaining voters stops first */
-} stops[] = {{0}, {1}};
-
-static bool has_left_elections(struct vworld *w, void *node)
-{
-    return quorum_leave_elections(((struct vnode *)node)->quorum);
-}
-
-static bool has_anyone_voted(struct vworld *w, void *arg)
-{
-    return has_kafka_state(w, 1) || has_kafka_state(w, 2) || has_kafka_state(w, 3);
-}
-
-/* Voters that stop during an election finish it first. So they leave no quorum-state, which weir 0.1.0 would refuse. */
-TEST_EACH(way_back, a_stop_lets_the_election_finish, stops)
-{
-    struct vworld w;
-    int old, first;
-
-    vworld_init(&w, 3, 1);
-    vworld_write(&w, 1);
-    vworld_agree(&w);
-    old = vworld_leader(&w)->id;
-    vworld_stop(&w, old);
-    w.loses = loses_appends;
-    CHECK(vworld_until(&w, has_anyone_voted, NULL));
-    first = (old + row->first) % 3 + 1;
-    CHECK(!has_left_elections(&w, &w.nodes[first]));
-    w.loses = NULL;
-    CHECK(vworld_until(&w, has_left_elections, &w.nodes[first]));
-    vworld_stop(&w, first);
-    vworld_stop(&w, 1 + 2 + 3 - old - first);
-    CHECK(!has_anyone_voted(&w, NULL));
-    vworld_drop(&w);
-}
-
-/* A voter that is about to stop neither votes nor asks for votes. */
-TEST(way_back, no_election_begins_during_a_stop)
-{
-    struct vworld w;
-    int old;
-
-    vworld_init(&w, 3, 1);
-    vworld_write(&w, 1);
-    vworld_agree(&w);
-    old = vworld_leader(&w)->id;
-    CHECK(has_left_elections(&w, &w.nodes[old % 3 + 1]));
-    vworld_stop(&w, old);
-    CHECK(!vworld_until(&w, has_anyone_voted, NULL));
     vworld_drop(&w);
 }
 

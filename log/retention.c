@@ -9,8 +9,7 @@
  * 3. The next segment's name is on disk before that. It preserves the end offset.
  * 4. A manifest with the new start is on disk before the segment leaves the log (manifest.h, 6).
  *
- * The snapshot at the new start is never read, and goes first: after a crash, weir 0.1.0 would conclude from it that segments were lost.
- * A log with a past keeps that snapshot instead, and syncs it before its start moves.
+ * A log with a past syncs the snapshot at its new start before that start moves.
  * The active segment is chosen only when the others are gone, because a full disk may refuse the roll that it needs.
  * A segment's age and size are those of its row. Only an unscanned one is dated by its batches. */
 #include "log/retention.h"
@@ -105,14 +104,8 @@ static enum err sync_snapshot(struct log_task *task)
 static enum err rename_segment(struct log_task *task)
 {
     struct log *view = task->view;
-    char *path = log_path(view);
-    enum err err = container_of(task, struct log_retention, task)->keeps_snapshot
-                       ? E_OK
-                       : snapshot_remove(view->env->io, path, view->end);
+    enum err err = log_names_sync(view);
 
-    heap_free(view->env->heap, path);
-    if (!err)
-        err = log_names_sync(view);
     if (!err)
         err = segment_mark_deleted(view->segments[0]);
     return err ? err : log_names_sync(view);
@@ -153,14 +146,9 @@ static enum err on_segment_renamed(struct log_task *task, enum err err)
 
 static enum err take_out_segment(struct log_task *task, enum err err)
 {
-    struct log_retention *r = container_of(task, struct log_retention, task);
-
     if (err || task->canceled)
         return err ? err : E_CANCELED;
     log_task_view(task, 0, 1);
-    r->keeps_snapshot = log_past_state(task->log) != PAST_NONE && task->view->end == task->log->start;
-    if (task->log->producers.snapshot == task->view->end)
-        task->log->producers.snapshot_dirty = false;
     segment_free(task->log->segments[0]);
     log_segments_splice(task->log, 0, 1, NULL, 0);
     return log_task_continue(task, rename_segment, on_segment_renamed);

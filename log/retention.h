@@ -11,9 +11,8 @@ struct log_retention {
     int64_t now_ms;
     int64_t up_to;
     int64_t new_start;
-    bool keeps_snapshot; /* at the end of the segment that is being deleted */
-    int chosen;          /* segments */
-    int removed;         /* segments so far */
+    int chosen;  /* segments */
+    int removed; /* segments so far */
 };
 
 /* False if a task would have nothing to do. Reads no file. */

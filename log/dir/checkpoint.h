@@ -9,8 +9,7 @@
  * A topic may have been deleted and created again since the files were written. So there is one more file, which
  * Kafka doesn't have: weir-topic-checkpoint. It has the beginning of the topic's id in place of the offset, and
  * is written last. If the topic has another id now, the rows of its partitions are ignored. That file says nothing about a file without the
- * checksum row, which Kafka has written since. A partition that may have gaps between its segments has no row there, or
- * weir 0.1.0 would take them for damage.
+ * checksum row, which Kafka has written since.
  *
  * Loop:   one at a time.
  * Memory: one row for each partition, until checkpoint_drop(). */

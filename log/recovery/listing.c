@@ -4,9 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define LIMIT_SUFFIX    ".recovery"
-/* Of weir 0.1.0. The scan of an unverified log finds that damage again. */
-#define OLD_DAMAGE_FILE "weir-damage"
+#define LIMIT_SUFFIX ".recovery"
 
 static bool ends_with(const char *name, const char *end)
 {
@@ -40,7 +38,7 @@ static void add_name(void *arg, const char *name, bool is_dir)
     if (generation > 0) {
         l->generation = generation > l->generation ? generation : l->generation;
         l->n_manifests++;
-    } else if (ends_with(name, ".deleted") || ends_with(name, ".tmp") || strcmp(name, OLD_DAMAGE_FILE) == 0) {
+    } else if (ends_with(name, ".deleted") || ends_with(name, ".tmp")) {
         bytes_add(&l->leftovers, name, strlen(name) + 1);
     } else if (strspn(name, "0123456789") == BASE_DIGITS && base <= OFFSET_MAX + OFFSET_MAX / 2) {
         add_numbered_file(l, base, name + BASE_DIGITS);

@@ -232,7 +232,6 @@ bool store_add_found(struct store *st, int dir, const char *name, const int64_t 
         return false;
     s = stored_add(st, dir, SLICE(name), topic.len, index);
     s->recovery_point = rows[ROWS_RECOVERY] < 0 ? 0 : rows[ROWS_RECOVERY];
-    s->may_have_gaps = rows[ROWS_TOPICS] < 0;
     s->start = rows[ROWS_START];
     s->hw = rows[ROWS_HW] < 0 ? 0 : rows[ROWS_HW];
     if (rows[ROWS_CLEANED] >= 0)
@@ -517,7 +516,7 @@ static void add_partition_rows(struct store *st, struct stored_partition *s, int
     if (start >= 0)
         checkpoint_set(&rows->files[ROWS_START], s->topic, s->index, start);
     s->start = start;
-    if (topic_id && (o || !s->may_have_gaps))
+    if (topic_id)
         checkpoint_set(&rows->files[ROWS_TOPICS], s->topic, s->index, checkpoint_topic(topic_id));
     recovery = o ? recovery_point_to_save(st, o) : s->recovery_point;
     if (o)

@@ -50,10 +50,8 @@ struct stored_partition {
     struct slice name;  /* of its directory; a NUL follows */
     struct slice topic; /* the beginning of `name` */
     int32_t index;
-    int dir;    /* index in log.dirs */
-    bool fresh; /* placed since this start and never loaded */
-    /* Offsets may be missing between segments. weir 0.1.0 accepts that only without a row in CHECKPOINT_TOPICS. */
-    bool may_have_gaps;
+    int dir;                /* index in log.dirs */
+    bool fresh;             /* placed since this start and never loaded */
     bool closed;            /* by store_close() */
     bool retention_due;     /* maintenance.c waits for its load */
     int64_t recovery_point; /* while it is open: as the checkpoint file has it */

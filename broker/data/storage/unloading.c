@@ -115,7 +115,6 @@ static void record_closed(struct store *st, const struct unload *u)
         s->start = log_start(u->open->log);
         s->recovery_point = recovered < s->hw ? recovered : s->hw;
         s->tip = *log_manifest_tip(u->open->log);
-        s->may_have_gaps = log_has_gap_between_segments(u->open->log);
         s->closed = true;
     }
     st->dirs[s->dir].close_failed |= u->err || log_has_failed(u->open->log);

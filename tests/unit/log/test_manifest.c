@@ -194,27 +194,6 @@ TEST(manifest, a_wrong_snapshot_loses_no_producer)
     run_variants(lose_snapshot, 2);
 }
 
-static void delete_first_segments(struct run *r, struct log_world *w)
-{
-    int removed;
-
-    w->idempotent = true;
-    run_checkpoint_at(r, BATCHES);
-
-    const int64_t start = r->segment[BATCHES - 1];
-
-    CHECK(sim_file_size(r->sim, 1, run_path_of(r, start, ".snapshot")) > 0);
-    CHECK_OK(log_start_set(w->log, start, log_end(w->log)));
-    CHECK_OK(log_apply_retention(w->log, 0, log_end(w->log), &removed));
-    CHECK_EQ(sim_file_size(r->sim, 1, run_path_of(r, start, ".snapshot")), -1);
-}
-
-/* After a crash, weir 0.1.0 would take a snapshot at the first segment's base for the sign of lost segments. */
-TEST(manifest, retention_leaves_no_snapshot_at_the_start)
-{
-    run_variants(delete_first_segments, 1);
-}
-
 static void replace_older_snapshot(struct run *r, struct log_world *w)
 {
     uint8_t other[FILE_MAX];

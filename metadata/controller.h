@@ -55,7 +55,6 @@ struct ctl_rules {
     int32_t default_replication_factor;
     bool delete_topics;       /* delete.topic.enable */
     int kraft_version;        /* the current one of the quorum */
-    bool from_kafka;          /* the cluster was taken over from Kafka */
     int32_t mutation_burst_s; /* controller.quota.window.num times controller.quota.window.size.seconds */
     size_t memory_max;        /* for the metadata on one node: reserve_memory() in decide.h; 0: no limit */
     const struct broker_health *health; /* as of now; they may change between the steps of a decision */

@@ -4,7 +4,7 @@
  *                        and with which levels of the other features a new cluster begins
  *     weir.version       ours, for what Kafka or an older weir can't read. Level 0 isn't written to the log. Kafka stops at any
  *                        other level, also at one that was lowered again, so there is no way back to 0
- *                        1: the cluster won't go back to 0.1.0, so it may have delegation tokens (token.h)
+ *                        1: adds nothing. 0.3.0 can need it to create delegation tokens, so a cluster may have it
  *                        2: topics may have tiered storage (kinds/tiers.h)
  *     kraft.version      whether voters can be added and removed. The quorum's own records hold it
  *                        (metadata/voters.h), and ctl_rules passes it to decisions. A FEATURE record asks for a
@@ -42,7 +42,6 @@ enum {
     METADATA_VERSION_CIDR = 32,        /* 4.4-IV1: the host of an ACL may be a range of addresses */
     METADATA_VERSION_UNREGISTER = 33,  /* 4.4-IV2: controllers can be unregistered */
     WEIR_VERSION = 2,
-    WEIR_VERSION_TOKENS = 1,
     WEIR_VERSION_TIERS = 2,
     ELR_VERSION = 1,
     GROUP_VERSION = 1,

@@ -121,12 +121,6 @@ static bool has_room_for_token(const struct image *tip, struct slice requester, 
     return tip->tokens.count + own < TOKENS_MAX;
 }
 
-static bool may_go_back_to_0_1(const struct image *tip, const struct ctl_rules *rules)
-{
-    return !rules->from_kafka && image_feature(tip, FEATURE_METADATA) < METADATA_VERSION_CIDR &&
-           image_feature(tip, FEATURE_WEIR) < WEIR_VERSION_TOKENS;
-}
-
 static enum err make_token(const struct image *tip, const struct token_request *ask, struct ctl_out *o,
                            struct DelegationTokenRecord *t)
 {
@@ -135,8 +129,6 @@ static enum err make_token(const struct image *tip, const struct token_request *
 
     if (image_feature(tip, FEATURE_METADATA) < METADATA_VERSION_TOKENS)
         return E_UNSUPPORTED_VERSION;
-    if (may_go_back_to_0_1(tip, o->rules))
-        return E_DELEGATION_TOKEN_AUTH_DISABLED;
     uuid_text(ctl_random_uuid(o), id);
     *t = (struct DelegationTokenRecord){
         .token_id = arena_copy(o->arena, SLICE(id)),

@@ -2,9 +2,7 @@
  *
  * Always: 1. a token's secret isn't stored. It is the HMAC of the token's id, under the key that all nodes have in
  *            delegation.token.secret.key
- *         2. no token is created while the cluster may go back to weir 0.1.0, which can't replay their records. It can't go back
- *            if it came from Kafka, or has a level that 0.1.0 lacks and that can't be lowered
- *         3. a token is worthless once it has expired, even before decide_remove_expired_tokens() removes it */
+ *         2. a token is worthless once it has expired, even before decide_remove_expired_tokens() removes it */
 #pragma once
 #include "base/containers/map.h"
 #include "metadata/acl.h"

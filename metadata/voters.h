@@ -54,7 +54,8 @@ struct voters {
     bool written_by_kafka;
     /* Kafka has more than VOTERS_MAX. The first ones are enough for a broker to find the leader. */
     bool is_partial;
-    bool from_kafka; /* this configuration or an earlier one ended a takeover */
+    /* This configuration or an earlier one ended a takeover. Only 0.3.0 uses that, to allow delegation tokens. */
+    bool from_kafka;
     struct voter v[VOTERS_MAX];
     /* Node id + 1 of a fixed voter whose old directory was removed and whose new one isn't added yet; 0: none. */
     int32_t awaited;

@@ -118,7 +118,6 @@ void peers_describe_voters(const struct peers *p, const struct voters *v, struct
 {
     out->n_voters = v->n;
     out->kraft_version = v->kraft_version;
-    out->from_kafka = v->from_kafka;
     for (int i = 0; i < v->n; i++) {
         out->voters[i] = v->v[i].node;
         out->progress[i] = p->v[i].progress;

@@ -254,7 +254,6 @@ struct quorum_view {
     } progress[QUORUM_VOTERS_MAX]; /* indexed like `voters` */
     struct histogram syncs;        /* of this node's log */
     int kraft_version;
-    bool from_kafka;                  /* the cluster was taken over from Kafka */
     bool observes;                    /* this node is an observer, or its takeover has not ended */
     enum node_program leader_program; /* of the last leader that it has observed */
     bool removed;                     /* it was a voter, and was removed */

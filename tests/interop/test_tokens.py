@@ -216,18 +216,6 @@ def test_audit_log_has_only_tokens_for_other_users(tmp_path):
     assert re.findall(r"CREATE_TOKENS USER (\S+)", cluster.node(1).output()) == ["User:ann"]
 
 
-def test_upgraded_cluster_has_tokens_once_the_level_is_raised(tmp_path):
-    cluster = Cluster(tmp_path, [COMBINED], WITH_KEY)
-    node = cluster.node(1)
-    node.format_flags = ["--release-version", "4.3"]
-    s = Tokens(node.start())
-    assert s.ask("ann", CREATE)["errorCode"] == "DELEGATION_TOKEN_AUTH_DISABLED"
-    advice = until("the log says what to do", lambda: re.search(r"allow tokens with: weir (.*)", node.output()))
-    node.weir(advice[1], *login_file(tmp_path / "admin", "PLAIN", f'{PLAIN} username="admin" password="admin"'))
-    s.create("ann")
-    cluster.stop()
-
-
 def login_file(path, mechanism, module):
     path.write_text(f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism={mechanism}\nsasl.jaas.config={module};\n")
     return ["--command-config", path]

@@ -361,7 +361,6 @@ static void on_voters_changed(void *arg)
     liveness_client_set_voters(c->liveness, v.voters, v.n_voters);
     check_quorum_lost(c);
     c->rules.kraft_version = v.kraft_version;
-    c->rules.from_kafka = v.from_kafka;
     atomic_store(&c->kraft_version, (int16_t)v.kraft_version);
     if (c->transport)
         raft_transport_set_voters(c->transport, v.voters, v.n_voters);

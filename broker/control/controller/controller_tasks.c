@@ -47,7 +47,6 @@ struct controller_tasks {
     struct token_index tokens;
     int64_t next_offset; /* after the newest image; a broker that registers later has at least this epoch */
     bool open, leads, ended;
-    bool logged_token_level; /* logged once, because any client can cause it */
 };
 
 static void check_broker_liveness(struct controller_tasks *t);
@@ -217,12 +216,6 @@ void controller_tasks_after_decision(struct controller_tasks *t, const struct co
         broker_liveness_after_heartbeat(t->liveness, call->in, call->out, call->ctl.after);
     else if (call->handler->key == API_AlterConfigs || call->handler->key == API_IncrementalAlterConfigs)
         give_way_on_settings_changed(t->give_way);
-    else if (call->decide == decide_create_token && !t->logged_token_level &&
-             ((const struct CreateDelegationTokenResponse *)call->out)->error_code ==
-                 err_wire(E_DELEGATION_TOKEN_AUTH_DISABLED)) {
-        t->logged_token_level = true;
-        TRACE(t->node->io, tokens_need_level);
-    }
 }
 
 /* ---- fast heartbeats ---- */

@@ -3,17 +3,6 @@
 
 static struct token_index hmacs;
 
-static int16_t set_weir_version(struct ctl_world *w, int16_t level)
-{
-    struct UpdateFeaturesRequest_FeatureUpdateKey update = {
-        .feature = SLICE(FEATURE_WEIR), .max_version_level = level, .upgrade_type = level ? 1 : 3};
-    struct UpdateFeaturesRequest in = {.feature_updates = {&update, 1}};
-    struct UpdateFeaturesResponse out = {0};
-
-    ctl_world_call(w, decide_update_features, &in, &out, 2);
-    return out.error_code;
-}
-
 static void start_with_tokens(struct ctl_world *w)
 {
     ctl_world_start(w);
@@ -48,33 +37,15 @@ static struct CreateDelegationTokenResponse create(struct ctl_world *w, const ch
     return out;
 }
 
-static void start_with_levels_of_0_1(struct ctl_world *w)
-{
-    ctl_world_start_empty(w);
-    ctl_world_call(w, decide_bootstrap, &(struct bootstrap){.features.metadata = 30}, NULL, 0);
-    token_index_init(&hmacs, w->arena.heap);
-}
-
-/* A cluster gets no token until it can never go back to weir 0.1.0, which couldn't read it. */
-TEST(token, none_exists_while_the_cluster_may_go_back_to_0_1)
+/* As in Kafka, tokens need no more than metadata.version 3.6-IV2. */
+TEST(token, needs_only_the_level_of_kafka)
 {
     struct ctl_world w;
 
-    start_with_levels_of_0_1(&w);
-    CHECK_EQ(create(&w, "User:ann", 0).error_code, err_wire(E_DELEGATION_TOKEN_AUTH_DISABLED));
-    CHECK_EQ(set_weir_version(&w, WEIR_VERSION_TOKENS), 0);
-    CHECK_EQ(create(&w, "User:ann", 0).error_code, 0);
-    CHECK_EQ(set_weir_version(&w, 0), err_wire(E_INVALID_UPDATE_VERSION));
-    stop(&w);
-}
-
-/* A cluster that came from Kafka creates tokens at the levels that it had there. */
-TEST(token, a_cluster_from_kafka_needs_no_higher_level)
-{
-    struct ctl_world w;
-
-    start_with_levels_of_0_1(&w);
-    w.rules.from_kafka = true;
+    ctl_world_start_empty(&w);
+    ctl_world_call(&w, decide_bootstrap, &(struct bootstrap){.features.metadata = METADATA_VERSION_TOKENS},
+                   NULL, 0);
+    token_index_init(&hmacs, w.arena.heap);
     CHECK_EQ(create(&w, "User:ann", 0).error_code, 0);
     stop(&w);
 }

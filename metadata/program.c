@@ -11,7 +11,7 @@ const char *node_program_name(enum node_program p)
 
 struct supported {
     bool weir, transaction, share;
-    int16_t metadata_max;
+    int16_t weir_max, metadata_max;
 };
 
 static void note_feature(struct supported *s, struct slice feature, int16_t max)
@@ -19,11 +19,14 @@ static void note_feature(struct supported *s, struct slice feature, int16_t max)
     s->weir |= slice_is(feature, FEATURE_WEIR);
     s->transaction |= slice_is(feature, FEATURE_TRANSACTION);
     s->share |= slice_is(feature, FEATURE_SHARE);
+    if (slice_is(feature, FEATURE_WEIR))
+        s->weir_max = max;
     if (slice_is(feature, FEATURE_METADATA))
         s->metadata_max = max;
 }
 
-/* Only weir supports weir.version, but 0.1.0 doesn't list it. That release has Kafka 4.3's metadata.version without its share.version. */
+/* Only weir supports weir.version, but 0.1.0 doesn't list it. That release has Kafka 4.3's metadata.version without its share.version.
+ * It must be recognized to be refused, and the registration of a node that is gone for good outlasts all upgrades. */
 static enum node_program recognize(const struct supported *s)
 {
     const bool is_first_release = s->metadata_max == METADATA_VERSION_CORDONED && s->transaction && !s->share;
@@ -31,12 +34,19 @@ static enum node_program recognize(const struct supported *s)
     return s->weir || is_first_release ? PROGRAM_WEIR : PROGRAM_KAFKA;
 }
 
-enum node_program program_of_features(const struct feature_range *features, int n)
+static struct supported note_features(const struct feature_range *features, int n)
 {
     struct supported s = {0};
 
     for (int i = 0; i < n; i++)
         note_feature(&s, features[i].name, features[i].max);
+    return s;
+}
+
+enum node_program program_of_features(const struct feature_range *features, int n)
+{
+    const struct supported s = note_features(features, n);
+
     return recognize(&s);
 }
 
@@ -61,4 +71,26 @@ enum node_program program_of_peer(const struct ApiVersionsResponse *versions)
         note_feature(&s, versions->supported_features.v[i].name,
                      versions->supported_features.v[i].max_version);
     return recognize(&s);
+}
+
+/* 0.3.0 is the first release that supports WEIR_VERSION_TIERS. */
+static bool is_too_old(const struct supported *s)
+{
+    return recognize(s) == PROGRAM_WEIR && s->weir_max < WEIR_VERSION_TIERS;
+}
+
+bool broker_is_too_old(const struct image_broker *b)
+{
+    const struct supported s = note_features(b->reg.features, b->reg.n_features);
+
+    return is_too_old(&s);
+}
+
+bool registration_is_too_old(const struct BrokerRegistrationRequest *req)
+{
+    struct supported s = {0};
+
+    for (int i = 0; i < req->features.n; i++)
+        note_feature(&s, req->features.v[i].name, req->features.v[i].max_supported_version);
+    return is_too_old(&s);
 }

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "metadata/balancing.h"
 #include "metadata/decide/change.h"
+#include "metadata/program.h"
 #include "proto_gen.h"
 
 enum { PRODUCER_IDS_BLOCK = 1000, FEATURES_MAX = 64 };
@@ -219,6 +220,8 @@ static enum err check_registration(const struct image *tip, const struct image_b
         return E_DUPLICATE_BROKER_REGISTRATION;
     if (req->is_migrating_zk_broker)
         return E_BROKER_ID_NOT_REGISTERED;
+    if (registration_is_too_old(req))
+        return E_UNSUPPORTED_VERSION;
     err = req->broker_id < 0 ? E_INVALID_REGISTRATION : check_dirs(tip, req);
     return err ? err : check_features(tip, req);
 }

@@ -20,7 +20,7 @@ def rewrite_first(node, old, new):
     covered = batch.data[21:].replace(old, new, 1)
     data[batch.at + 17:batch.at + len(batch.data)] = struct.pack(">I", wire.crc32c(covered)) + covered
     path.write_bytes(data)
-    path.with_name("weir-log-batches").unlink()  # it has the old checksum
+    path.with_name("weir-log-batches").unlink(missing_ok=True)  # it has the old checksum
 
 
 @pytest.mark.parametrize("roles", [CONTROLLER, COMBINED])

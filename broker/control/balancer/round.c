@@ -118,26 +118,18 @@ static void classify_broker(struct planning *x, const struct round_broker *b)
         x->plan.decision.retired = b->id;
 }
 
-/* The balancer has come with the same release as this level. */
-static bool knows_balancer(const struct image_broker *b)
-{
-    for (int i = 0; i < b->reg.n_features; i++)
-        if (slice_is(b->reg.features[i].name, FEATURE_WEIR))
-            return b->reg.features[i].max >= WEIR_VERSION_TIERS;
-    return false;
-}
-
 /* Invariant 3. */
-static const char *pause_for_older_broker(const struct planning *x)
+static const char *pause_for_other_program(const struct planning *x)
 {
     struct image_brokers brokers = image_brokers_all(x->in->image);
 
-    for (const struct image_broker *b; (b = image_brokers_next(&brokers));)
-        if (!b->reg.fenced && !knows_balancer(b))
+    for (const struct image_broker *b; (b = image_brokers_next(&brokers));) {
+        const bool runs_kafka = program_of_node(x->in->image, b->reg.id) == PROGRAM_KAFKA;
+
+        if (!b->reg.fenced && (runs_kafka || broker_is_too_old(b)))
             return arena_printf(x->result, "broker %d runs %s", b->reg.id,
-                                program_of_node(x->in->image, b->reg.id) == PROGRAM_KAFKA
-                                    ? "Kafka"
-                                    : "an older version of weir");
+                                runs_kafka ? "Kafka" : "a weir before 0.3.0");
+    }
     return NULL;
 }
 
@@ -324,7 +316,7 @@ struct round_plan round_plan(struct arena *a, const struct round_input *in)
         if (own_move_is_running(in->image, &listed.v[i]))
             review_move(&x, &listed.v[i]);
     x.plan.is_under_way = in->is_under_way || listed.n > 0;
-    if (in->mode != BALANCER_OFF && !(x.plan.state.pause = pause_for_older_broker(&x)))
+    if (in->mode != BALANCER_OFF && !(x.plan.state.pause = pause_for_other_program(&x)))
         plan_steps(&x);
     arena_drop(&work);
     return x.plan;

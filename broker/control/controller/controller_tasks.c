@@ -7,6 +7,7 @@
 #include "broker/control/liveness/liveness_client.h"
 #include "broker/peer/dial.h"
 #include "broker/peer/port_probe.h"
+#include "metadata/program.h"
 #include "metadata/token.h"
 #include "proto_gen.h"
 
@@ -197,7 +198,11 @@ void controller_tasks_set_own_epoch(struct controller_tasks *t, int64_t epoch)
 void controller_tasks_before_decision(struct controller_tasks *t, const struct control_call *call)
 {
     if (call->handler->key == API_BrokerRegistration) {
-        broker_liveness_before_registration(t->liveness, (struct broker_registration *)call->in, now_ms(t));
+        struct broker_registration *registration = (struct broker_registration *)call->in;
+
+        if (registration_is_too_old(registration->request))
+            TRACE(t->node->io, broker_too_old, registration->request->broker_id);
+        broker_liveness_before_registration(t->liveness, registration, now_ms(t));
     } else if (call->handler->key == API_BrokerHeartbeat) {
         struct broker_heartbeat *beat = (struct broker_heartbeat *)call->in;
 

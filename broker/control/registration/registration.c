@@ -6,6 +6,7 @@
 #include "broker/control/registration/health_reports.h"
 #include "broker/control/registration/log_reports.h"
 #include "metadata/kinds/tiers.h"
+#include "metadata/program.h"
 #include "proto_gen.h"
 #include <stdio.h>
 
@@ -41,7 +42,7 @@ struct registration {
     bool awaits_old_session; /* the last registration was refused as a duplicate */
     bool stopped;
     struct msg ready, left;
-    bool has_checked_tiering;
+    bool has_checked_cluster;
 };
 
 static void handle_session_event(struct registration *r, struct broker_session_event ev);
@@ -244,19 +245,29 @@ static void check_controller_features(struct registration *r, const struct image
     r->ops.failed(r->ops.arg, E_UNSUPPORTED_VERSION, what);
 }
 
-/* Only an image with this process's registration is recent enough: the operator may have turned Kafka's tiering off since an earlier one. */
+static void check_broker_releases(struct registration *r, const struct image *image)
+{
+    struct image_brokers w = image_brokers_all(image);
+    const struct image_broker *b;
+    char what[160];
+
+    do
+        b = image_brokers_next(&w);
+    while (b && (b->reg.fenced || !broker_is_too_old(b)));
+    if (!b)
+        return;
+    (void)snprintf(what, sizeof(what),
+                   "broker %d runs weir 0.1.0 or 0.2.0. Upgrade all nodes to 0.3.0 first, this one too",
+                   b->reg.id);
+    r->ops.failed(r->ops.arg, E_INVALID_CONFIG, what);
+}
+
 static void check_kafka_tiering(struct registration *r, const struct image *image)
 {
-    const struct image_broker *self = image_broker(image, r->node->id);
-    const bool is_registered = (self && uuid_eq(self->reg.incarnation, r->node->incarnation)) ||
-                               (r->controller_registration.request && is_controller_registered(r, image));
     struct image_topics w = image_topics_from(image, SLICE_NULL);
     const struct image_topic *t;
     char what[512];
 
-    if (r->has_checked_tiering || r->stopped || !is_registered)
-        return;
-    r->has_checked_tiering = true;
     do
         t = image_topics_next(&w);
     while (t && (!topic_asks_for_tiering(image, t->name) || topic_is_tiered(image, t->name)));
@@ -267,6 +278,21 @@ static void check_kafka_tiering(struct registration *r, const struct image *imag
                    "and run `weir migrate check`",
                    (int)t->name.len, t->name.p);
     r->ops.failed(r->ops.arg, E_INVALID_CONFIG, what);
+}
+
+/* Stops the node if it can't work in this cluster. Only an image with this process's registration is recent enough: since an earlier one,
+ * the operator may have upgraded a broker, or turned Kafka's tiering off. */
+static void check_cluster_once(struct registration *r, const struct image *image)
+{
+    const struct image_broker *self = image_broker(image, r->node->id);
+    const bool is_registered = (self && uuid_eq(self->reg.incarnation, r->node->incarnation)) ||
+                               (r->controller_registration.request && is_controller_registered(r, image));
+
+    if (r->has_checked_cluster || r->stopped || !is_registered)
+        return;
+    r->has_checked_cluster = true;
+    check_broker_releases(r, image);
+    check_kafka_tiering(r, image);
 }
 
 static void on_retry(struct timer *timer)
@@ -311,7 +337,7 @@ void registration_set_image(struct registration *r, const struct image *image)
                                 .unfenced = self && self->reg.epoch == r->session.epoch && !self->reg.fenced,
                                 .other_leaving = other_leaving});
     check_controller_features(r, image);
-    check_kafka_tiering(r, image);
+    check_cluster_once(r, image);
     register_controller(r, image);
 }
 

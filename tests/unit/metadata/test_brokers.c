@@ -68,7 +68,8 @@ TEST_EACH(brokers, registration_is_accepted_or_refused, REGISTRATIONS)
     if (row->metadata_max)
         req.features.v[n++] = (struct BrokerRegistrationRequest_Feature){
             SLICE(FEATURE_METADATA), row->metadata_min, row->metadata_max};
-    req.features.v[n++] = (struct BrokerRegistrationRequest_Feature){SLICE(FEATURE_WEIR), row->weir_min, 1};
+    req.features.v[n++] =
+        (struct BrokerRegistrationRequest_Feature){SLICE(FEATURE_WEIR), row->weir_min, WEIR_VERSION};
     req.features.n = n;
     req.log_dirs.v = arena_alloc(&c.w.arena, 2 * sizeof(struct uuid));
     req.log_dirs.n = row->n_dirs;

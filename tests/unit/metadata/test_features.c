@@ -444,16 +444,21 @@ TEST(features, release_determines_the_feature_levels)
     CHECK(initial_features_of(METADATA_VERSION).weir == 0);
 }
 
-/* weir 0.1.0 counts as weir, although it doesn't list weir.version. Kafka 4.3 and 4.0, whose features are nearly the same, don't. */
-TEST(features, the_first_release_is_not_taken_for_kafka)
+/* weir 0.1.0 and 0.2.0 are too old. 0.3.0 isn't, and nor are Kafka 4.3 and 4.0, whose features are nearly those of 0.1.0. */
+TEST(features, releases_before_0_3_0_are_too_old)
 {
-    struct feature_range v[] = {{SLICE(FEATURE_ELR), 0, 1},         {SLICE(FEATURE_GROUP), 0, 1},
-                                {SLICE(FEATURE_KRAFT), 0, 1},       {SLICE(FEATURE_METADATA), 7, 30},
-                                {SLICE(FEATURE_TRANSACTION), 0, 2}, {SLICE(FEATURE_SHARE), 0, 1},
-                                {SLICE(FEATURE_STREAMS), 0, 1}};
+    struct BrokerRegistrationRequest_Feature v[] = {{SLICE(FEATURE_METADATA), 7, 30},
+                                                    {SLICE(FEATURE_TRANSACTION), 0, 2},
+                                                    {SLICE(FEATURE_SHARE), 0, 1},
+                                                    {SLICE(FEATURE_WEIR), 0, 1}};
+    const struct BrokerRegistrationRequest without_share = {.features = {v, 2}}, kafka = {.features = {v, 3}},
+                                           weir = {.features = {v, 4}};
 
-    CHECK(program_of_features(v, 5) == PROGRAM_WEIR);
-    CHECK(program_of_features(v, 7) == PROGRAM_KAFKA);
-    v[3].max = 25;
-    CHECK(program_of_features(v, 5) == PROGRAM_KAFKA);
+    CHECK(registration_is_too_old(&without_share)); /* 0.1.0 */
+    CHECK(!registration_is_too_old(&kafka));
+    CHECK(registration_is_too_old(&weir)); /* 0.2.0 */
+    v[3].max_supported_version = 2;
+    CHECK(!registration_is_too_old(&weir));
+    v[0].max_supported_version = 25;
+    CHECK(!registration_is_too_old(&without_share)); /* Kafka 4.0 */
 }

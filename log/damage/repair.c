@@ -449,8 +449,8 @@ static void on_switched(struct log_task *task)
     if (r->order.method == REPAIR_MATCH)
         return;
     log->manifest.amendments++;
-    /* No row has confirmed an older broker's batches, or those that a fill has kept. */
-    if (r->order.accepts_older || (r->order.method == REPAIR_FILL && log_is_verified(log)))
+    /* No row has confirmed Kafka's batches, or those that a fill has kept. */
+    if (r->order.accepts_kafka || (r->order.method == REPAIR_FILL && log_is_verified(log)))
         r->suspect = r->range;
     log_mark_suspect(log, range_intersection(r->suspect, r->range));
     if (r->is_compacted) {

@@ -31,7 +31,7 @@ struct repair_order {
     int n_sources;               /* each piece is asked of source 0 first */
     bool prefers_sources;        /* REPAIR_MATCH: to the log's own batches */
     bool accepts_gaps;           /* of a source; otherwise that source lacks the offsets */
-    bool accepts_older;          /* REPAIR_COPY: from Kafka or weir 0.1.0. The copy is suspect */
+    bool accepts_kafka;          /* REPAIR_COPY: from Kafka. The copy is suspect */
     bool accepts_diverged;       /* REPAIR_FILL: sources whose logs may not be a part of the leader's */
     int64_t loaded_end;          /* for that: the log's end as it was found on the disk */
     /* A diverged source's batch must have the leader epoch that the log expects. Where that is unknown, the previous batch's counts,

@@ -1,5 +1,6 @@
 # A broker whose replica is damaged or unverified reads batches from another replica, leader or follower: see broker/data/replica/repair/repair.h.
 # The response describes the offsets from Offset to EndOffset. broker/api/records/read_replica.c has the meaning of the fields.
+# HighWatermark isn't used. AcceptsUncommitted must be true.
 api ReadReplica key=28676 versions=0 flexible=0+ listeners=broker
 
 request

@@ -303,7 +303,7 @@ class World:
                 "NodeStatus": dict(NodeId=self.node.id),
                 "BackupCut": dict(Attempt=1, Step=4),
                 "BackupCopy": dict(MaxMs=1000, EndOffset=1, IsBase=True),
-                "ReadReplica": dict(MaxBytes=1 << 20),
+                "ReadReplica": dict(MaxBytes=1 << 20, AcceptsUncommitted=True),
             }.get(api, {})}
 
     # A scene is the fixture of one request: it creates what the request needs, yields the field values, and cleans up afterwards.

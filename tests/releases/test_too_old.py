@@ -1,7 +1,7 @@
 """Brokers of a release before 0.3.0 are refused. The tests imitate 0.2.0 by the levels of weir.version that a broker supports."""
 from harness import wire
 from harness.cluster import Cluster
-from harness.node import BROKER, CLUSTER_ID, CONTROLLER
+from harness.node import BROKER, CLUSTER_ID, CONTROLLER, Node
 from harness.wait import until
 from real.messages import errors, frame, response
 from releases.test_going_back import EXIT_CONFIG, rewrite_first
@@ -12,12 +12,16 @@ FEATURES_OF_0_2_0 = {"metadata.version": 33, "eligible.leader.replicas.version":
                      "streams.version": 1, "share.version": 2, "transaction.version": 2, "weir.version": 1}
 
 
+def errors_of_call(address, api, version, request):
+    with wire.Connection(address) as connection:
+        return errors(response(api, version, connection.exchange(frame(api, version, request))))
+
+
 def test_the_controller_does_not_register_an_old_broker(tmp_path):
     [controller] = Cluster(tmp_path, [CONTROLLER]).start().nodes
     request = dict(BrokerId=7, ClusterId=CLUSTER_ID, LogDirs=[b"a directory's id"],
                    Features=[dict(Name=name, MaxSupportedVersion=level) for name, level in FEATURES_OF_0_2_0.items()])
-    with wire.Connection(controller.controller_address) as connection:
-        assert errors(response("BrokerRegistration", 3, connection.exchange(frame("BrokerRegistration", 3, request)))) == {UNSUPPORTED_VERSION}
+    assert errors_of_call(controller.controller_address, "BrokerRegistration", 3, request) == {UNSUPPORTED_VERSION}
     until("the log says what to do", lambda: "Upgrade that broker to 0.3.0 first" in controller.output())
 
 
@@ -28,3 +32,8 @@ def test_a_node_does_not_start_beside_an_old_broker(tmp_path):
         rewrite_first(controller, SUPPORTS_LEVEL_2, SUPPORTS_LEVEL_1)
     assert controller.start(wait=False).wait() == EXIT_CONFIG
     assert f"broker {broker.id} runs weir 0.1.0 or 0.2.0. Upgrade all nodes to 0.3.0 first" in controller.output()
+
+
+def test_a_broker_that_expects_only_committed_batches_cannot_read_a_replica(tmp_path):
+    """weir 0.1.0 doesn't send AcceptsUncommitted."""
+    assert errors_of_call(Node(tmp_path).start().bootstrap, "ReadReplica", 0, {}) == {UNSUPPORTED_VERSION}

@@ -95,7 +95,7 @@ static void ask_replica(struct repair_round *r, struct replica_query query,
     replica_reader_send(&r->reader, r->partition, query, done);
 }
 
-/* Returns false if the replica hasn't answered. Kafka and weir 0.1.0 don't tell their start each time. */
+/* Returns false if the replica hasn't answered. Kafka doesn't tell its start each time. */
 static bool take_facts(struct repair_round *r)
 {
     struct replica_facts *facts = &last_opinion(r)->facts;
@@ -271,7 +271,7 @@ static void on_piece(struct replica_reader *reader)
     if (!take_facts(r)) {
         compare_with_next_replica(r);
     } else if (!reader->piece.is_lacking) {
-        if (replica_is_older_broker(&o->facts))
+        if (replica_runs_kafka(&o->facts))
             r->comparison.compare.outdated_by_end = committed_end(r->partition);
         log_compare_supply(&r->comparison.compare, r->partition->log, &reader->piece);
         advance_comparison(r);

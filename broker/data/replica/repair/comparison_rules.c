@@ -36,7 +36,7 @@ static bool have_all_expired(const struct comparison_case *c, struct slice batch
 }
 
 /* Each replica applies retention by itself, so their starts differ. That is the reason only if all that the other has before our start has
- * expired. weir 0.1.0 shows its start only at offset 0, and Kafka only at an offset that it has. */
+ * expired. Kafka shows its start only at an offset that it has. */
 bool comparison_vote_on_start(const struct comparison_case *c, struct opinion *o,
                               const struct repair_piece *piece, int64_t *offset)
 {
@@ -121,13 +121,13 @@ static bool choose_keys(const struct comparison_case *c, const struct replica_fa
                         struct compare_order *order)
 {
     const int64_t end =
-        higher(c->own.is_verified && !replica_is_older_broker(other) ? c->hw : higher(c->offsets.end, c->hw),
+        higher(c->own.is_verified && !replica_runs_kafka(other) ? c->hw : higher(c->offsets.end, c->hw),
                other->compacted_below);
 
     *order = comparison_first_order(c, other);
     order->depth = COMPARE_KEYS;
     order->unexplained = find_unexplained(c);
-    order->offsets.end = replica_is_older_broker(other) ? end : lower(c->own.end, other->end);
+    order->offsets.end = replica_runs_kafka(other) ? end : lower(c->own.end, other->end);
     order->ends_early = c->lags || order->offsets.end < end;
     return order->offsets.end <= c->own.end &&
            (!order->ends_early ||
@@ -146,7 +146,7 @@ bool comparison_vote_on_records(const struct comparison_case *c, struct opinion 
     if (done->result == COMPARE_EQUAL || (done->is_only_suspected && !other->is_verified)) {
         if (done->order.offsets.end >= needed_end(c))
             return cast_vote(o, c->lags && may_lack_tombstones(c) ? VOTE_ABSTAIN : VOTE_FOR);
-        if (!replica_is_older_broker(other)) /* what it has appended meanwhile wasn't compared */
+        if (!replica_runs_kafka(other)) /* what it has appended meanwhile wasn't compared */
             o->facts.end = lower(other->end, done->order.offsets.end);
         return cast_vote(o, VOTE_ABSTAIN);
     }
@@ -256,12 +256,12 @@ static bool wins_dispute(const struct comparison_case *c, int64_t offset)
     for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
         const int vote = o->vote == VOTE_AGAINST ? -1 : o->facts.start <= offset && offset < o->facts.end;
 
-        if (o->facts.id == c->leader && o->vote != VOTE_AGAINST && !replica_is_older_broker(&o->facts))
+        if (o->facts.id == c->leader && o->vote != VOTE_AGAINST && !replica_runs_kafka(&o->facts))
             return false;
         if (o->facts.is_damaged)
             continue;
         lead += vote;
-        if (o->facts.is_verified || replica_is_older_broker(&o->facts))
+        if (o->facts.is_verified || replica_runs_kafka(&o->facts))
             verified_lead += vote;
     }
     if (lead == 0)
@@ -296,8 +296,8 @@ static struct verdict judge_suspect(const struct comparison_case *c)
         is_unsure |= may_object_later(c, o);
         if (o->vote != VOTE_AGAINST)
             continue;
-        n_firm_objections += replica_is_older_broker(&o->facts) ||
-                             (!o->differs_by_gap && !replica_suspects(&o->facts, o->cause));
+        n_firm_objections +=
+            replica_runs_kafka(&o->facts) || (!o->differs_by_gap && !replica_suspects(&o->facts, o->cause));
         if (is_refuted_by(o) || n_firm_objections == 2)
             return (struct verdict){.kind = VERDICT_WRONG, .wrong = o->difference};
         v.wrong = range_span(v.wrong, o->difference);
@@ -320,7 +320,7 @@ static bool may_be_outvoted(const struct comparison_case *c)
 
 static int64_t known_end(const struct opinion *o)
 {
-    return replica_is_older_broker(&o->facts) && o->fetched_end >= 0 ? o->fetched_end : o->facts.end;
+    return replica_runs_kafka(&o->facts) && o->fetched_end >= 0 ? o->fetched_end : o->facts.end;
 }
 
 /* Rule 3. Followers advance only by batches, and nothing may be appended until one has caught up. */

@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "base/cover.h"
 
-bool replica_is_older_broker(const struct replica_facts *replica)
+bool replica_runs_kafka(const struct replica_facts *replica)
 {
     return replica->end == INT64_MAX;
 }
@@ -49,8 +49,7 @@ bool repair_may_use_source(const struct repair_order *order, const struct replic
     if (order->method == REPAIR_FILL)
         return (order->accepts_diverged ? source->has_answered : source->agrees) &&
                (order->accepts_gaps || !source->may_be_compacted);
-    return source->agrees &&
-           (source->is_verified || (order->accepts_older && replica_is_older_broker(source))) &&
+    return source->agrees && (source->is_verified || (order->accepts_kafka && replica_runs_kafka(source))) &&
            (order->accepts_gaps ? !source->is_damaged : !source->may_be_compacted);
 }
 
@@ -124,10 +123,10 @@ static bool choose_fill(const struct repair_case *c, struct repair_attempts *a, 
     return list_sources(c, 0, order, sources);
 }
 
-static bool are_all_others_older(const struct repair_case *c)
+static bool do_all_others_run_kafka(const struct repair_case *c)
 {
     for (int i = 0; i < c->n_others; i++)
-        if (!replica_is_older_broker(&c->others[i]))
+        if (!replica_runs_kafka(&c->others[i]))
             return false;
     return true;
 }
@@ -142,8 +141,8 @@ static bool may_copy(const struct repair_case *c, const struct replica_facts *so
                                    .offsets = c->offsets,
                                    .n_sources = 1,
                                    .accepts_gaps = is_whole,
-                                   .accepts_older = is_whole && c->own.is_verified && !c->awaits_agreement &&
-                                                    are_all_others_older(c)};
+                                   .accepts_kafka = is_whole && c->own.is_verified && !c->awaits_agreement &&
+                                                    do_all_others_run_kafka(c)};
     if (is_whole)
         order->offsets = (struct offset_range){c->own.start, c->own.end};
     else if (!c->own.is_verified && !source->is_damaged && source->end >= c->own.end)

@@ -11,7 +11,7 @@
  *  1. REPAIR_MATCH waits for no leader and no high watermark. Bytes that match the manifest are right, whoever sends them.
  *  2. The other methods need both logs to be a part of the leader's. They then have the same batches, committed or not. Only an
  *     unverified leader that has no other source relies on equal leader epochs instead.
- *  3. Only a verified replica is copied. The exception is a compacted topic whose other replicas all run Kafka or weir 0.1.0, which are
+ *  3. Only a verified replica is copied. The exception is a compacted topic whose other replicas all run Kafka, which is
  *     never verified. A verified log then copies one of them, because its manifest shows that its own disk is bad. The copy is suspect.
  *  4. If either log may have been compacted, the whole log is copied, from a replica without damage. A mixture could bring a deleted key
  *     back: one replica may have its value, and the other may have removed its tombstone. Only the operator may accept that.
@@ -19,13 +19,13 @@
 #pragma once
 #include "log/damage/repair.h"
 
-/* What a replica says about itself. Kafka and weir 0.1.0 are never verified. */
+/* What a replica says about itself. Kafka's replicas are never verified. */
 struct replica_facts {
     int32_t id;
     bool has_answered; /* otherwise the fields below are zero */
     bool agrees;       /* it leads, or the leader has found its log to be a part of its own */
     bool is_verified, is_damaged, may_be_compacted;
-    bool is_repairing;    /* partition_is_repairing(); weir 0.2.0 never says so */
+    bool is_repairing;    /* partition_is_repairing() */
     bool has_offset;      /* the one that it was asked for */
     bool is_stuck;        /* it can't get past its end; only its leader knows that */
     bool may_take_over;   /* from the metadata: it is in the ISR or the ELR */
@@ -36,7 +36,7 @@ struct replica_facts {
     int64_t missed_purges_below; /* log/clean/purges.h */
     struct offset_range suspect; /* log/damage/suspect.h */
 };
-bool replica_is_older_broker(const struct replica_facts *replica); /* Kafka or weir 0.1.0 */
+bool replica_runs_kafka(const struct replica_facts *replica);
 bool replica_suspects(const struct replica_facts *replica, struct offset_range offsets); /* any of them */
 /* True if its batches there are right whichever disk is bad: they match rows that were made from the right ones. */
 bool replica_vouches_for(const struct replica_facts *replica, struct offset_range offsets);

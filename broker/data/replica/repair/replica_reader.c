@@ -17,17 +17,17 @@ static void end_read(struct replica_reader *r)
     r->done(r);
 }
 
-/* For Kafka and weir 0.1.0, which don't describe their replica. */
-static void assume_facts(struct replica_reader *r, bool agrees)
+/* ---- Kafka ---- */
+
+/* Kafka doesn't describe its replica. */
+static void assume_facts(struct replica_reader *r)
 {
     r->facts = (struct replica_facts){.has_answered = true,
-                                      .agrees = agrees,
+                                      .agrees = r->is_eligible,
                                       .may_be_compacted = r->is_topic_compacted,
                                       .start = -1,
                                       .end = INT64_MAX};
 }
-
-/* ---- Kafka ---- */
 
 /* Kafka sends what its disk has, so the batches are checked here. */
 static void take_fetched(struct replica_reader *r, const struct FetchResponse_PartitionData *part)
@@ -36,11 +36,11 @@ static void take_fetched(struct replica_reader *r, const struct FetchResponse_Pa
     struct batch_view v;
 
     if (part->error_code == err_wire(E_OFFSET_OUT_OF_RANGE))
-        assume_facts(r, r->is_eligible);
+        assume_facts(r);
     if (part->error_code || batch_view(rest, &v) || v.last_offset < r->in->offset ||
         v.last_offset >= part->high_watermark)
         return;
-    assume_facts(r, r->is_eligible);
+    assume_facts(r);
     r->facts.start = part->log_start_offset;
     r->piece = (struct repair_piece){.end = v.last_offset + 1, .batches = slice_of(rest.p, 0)};
     while (!batch_next(&rest, &v) && v.last_offset >= r->piece.end - 1 && batch_crc_ok(&v)) {
@@ -93,12 +93,6 @@ static void take_response(struct replica_reader *r, const struct ReadReplicaResp
                                      .batches = out->records,
                                      .has_headers_crc = out->headers_crc >= 0,
                                      .headers_crc = (uint32_t)out->headers_crc};
-    if (out->log_start_offset < 0) { /* 0.1.0 sends batches only if it agrees */
-        assume_facts(r, !out->is_lacking || r->is_eligible);
-        if (r->in->offset == 0 && out->end_offset < INT64_MAX)
-            r->facts.start = out->is_lacking ? out->end_offset : 0;
-        return;
-    }
     r->facts = (struct replica_facts){.has_answered = true,
                                       .agrees = out->agrees_with_leader,
                                       .is_verified = out->is_verified,
@@ -121,7 +115,8 @@ static void on_response(struct node_call *call)
         fetch_from_kafka(r);
         return;
     }
-    if (!call->err && !out->error_code && out->end_offset > r->in->offset)
+    /* A response without LogStartOffset comes from weir 0.1.0, and counts as none. */
+    if (!call->err && !out->error_code && out->log_start_offset >= 0 && out->end_offset > r->in->offset)
         take_response(r, out);
     end_read(r);
 }
@@ -151,7 +146,6 @@ void replica_reader_send(struct replica_reader *r, const struct partition *p, st
     in->topic_id = p->id.topic_id;
     in->partition = p->id.index;
     in->leader_epoch = p->rep.leader_epoch;
-    in->high_watermark = r->is_eligible && partition_agrees_with_leader(p) ? p->rep.hw : -1;
     in->offset = query.offset;
     in->max_bytes = query.max_bytes;
     in->hold_compaction = query.holds_compaction;

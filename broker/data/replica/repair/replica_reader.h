@@ -1,5 +1,5 @@
 /* Reads from another replica, to repair or to verify one of ours. weir is asked with ReadReplica (api/records/read_replica.c). Kafka
- * doesn't have that request, so it is read as a consumer would read it. Kafka and weir 0.1.0 serve only committed batches.
+ * doesn't have that request, so it is read as a consumer would read it, and serves only committed batches.
  *
  * Loop:   the partitions'.
  * Order:  one read at a time. `done` runs once, never inside replica_reader_send(), and also if the partition is gone by then.
@@ -18,7 +18,7 @@ struct replica_query {
     int64_t offset;
     int32_t max_bytes; /* the first batch comes whole */
     bool holds_compaction;
-    /* Asks for a CRC of headers, at most up to that offset; 0: asks for batches. Kafka and weir 0.1.0 send batches anyway. */
+    /* Asks for a CRC of headers, at most up to that offset; 0: asks for batches. Kafka sends batches anyway. */
     int64_t headers_end;
 };
 

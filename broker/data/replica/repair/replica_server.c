@@ -8,7 +8,7 @@ enum { READ_BYTES_MAX = 1 << 20 };
 
 static bool wants_headers_crc(const struct ReadReplicaRequest *in)
 {
-    return in->accepts_uncommitted && in->headers_end > in->offset;
+    return in->headers_end > in->offset;
 }
 
 static void end_read(struct served_read *read, enum err err)
@@ -44,7 +44,7 @@ static void on_batches_described(struct record_reader *reader)
         read->out->end_offset = reader->range.first_end;
         err = E_OK;
     }
-    end_read(read, err || read->may_send ? err : E_OFFSET_NOT_AVAILABLE);
+    end_read(read, err);
 }
 
 /* Returns the offset up to which the log lacks everything from `offset` on; `offset` itself if it doesn't lack that. */
@@ -59,22 +59,18 @@ static int64_t lacking_until(const struct log *log, int64_t offset)
     return damage.first <= offset ? damage.end : offset;
 }
 
-/* Offsets that aren't committed are read too, but only to check them: a follower has received a wrong CRC there. */
 static enum err find_batches(struct served_read *read, struct partition *p)
 {
     const struct ReadReplicaRequest *in = read->in;
     struct log *log = partition_log(p);
-    int64_t committed = in->high_watermark > partition_hw(p) ? in->high_watermark : partition_hw(p);
     struct log_limits limits = {.max_bytes =
                                     (size_t)(in->max_bytes < READ_BYTES_MAX ? in->max_bytes : READ_BYTES_MAX),
                                 .min_one = true};
     int64_t damaged;
     enum err err;
 
-    limits.checks_header = !(in->accepts_uncommitted && read->out->is_damaged && read->out->may_be_compacted);
-    read->may_send = in->accepts_uncommitted || (in->offset < committed && partition_agrees_with_leader(p));
-    limits.up_to =
-        !in->accepts_uncommitted && read->may_send && committed < log_end(log) ? committed : log_end(log);
+    limits.checks_header = !(read->out->is_damaged && read->out->may_be_compacted);
+    limits.up_to = log_end(log);
     if (wants_headers_crc(in)) {
         limits.max_bytes = READ_BYTES_MAX;
         limits.up_to = in->headers_end < limits.up_to ? in->headers_end : limits.up_to;
@@ -93,7 +89,7 @@ static enum err find_batches(struct served_read *read, struct partition *p)
         return err;
     read->out->end_offset =
         damaged < limits.up_to ? damaged : limits.up_to; /* compaction has left nothing before */
-    return read->may_send ? E_OK : E_OFFSET_NOT_AVAILABLE;
+    return E_OK;
 }
 
 static bool answer_from_manifest(struct served_read *read, const struct log *log)

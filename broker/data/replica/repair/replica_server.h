@@ -7,8 +7,7 @@
  *     HeadersCrc       in place of Records, if HeadersEnd is after Offset: a CRC of the headers of those batches that begin before HeadersEnd
  *     the other tags   see struct replica_facts
  *
- * weir 0.1.0 doesn't send AcceptsUncommitted. It gets only the batches below this replica's high watermark or below its own, and needs
- * CompactedBelow. OFFSET_NOT_AVAILABLE: the offset isn't committed, or this follower hasn't compared its log with the leader's yet.
+ * The batches needn't be committed.
  *
  * Loop: the partition's. */
 #pragma once
@@ -22,7 +21,7 @@ struct served_read {
     struct record_reader reader; /* at the end, its range has the Records, and is the caller's */
     /* ---- replica_server.c's own ---- */
     struct shard *shard;
-    bool has_prepared, may_send;
+    bool has_prepared;
 };
 
 void replica_serve_read(struct shard *shard); /* for a scatter whose state is a struct served_read */

@@ -190,8 +190,8 @@ static void add_leaderless_log(struct arena *a, struct view *v, int32_t broker,
 void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
                      const struct NodeStatusResponse *status)
 {
-    if (!status->error_code && status->software_version.p)
-        b->version = status->software_version.len > 0 ? status->software_version : SLICE("0.1.0");
+    if (!status->error_code && status->software_version.len > 0)
+        b->version = status->software_version;
     if (status->expected_voters > v->expected_voters)
         v->expected_voters = status->expected_voters;
     b->unknown_partitions = status->unknown_partitions;

@@ -117,10 +117,10 @@ const addUp = (parts, counters) => Object.fromEntries(counters.map(k => [k, sum(
 
 const DELIVERIES = {accepted: 'Accepted', redelivered: 'Redelivered', rejected: 'Rejected', exhausted: 'At the delivery limit'};
 
-// A share group's coordinator has its lag, and the leaders of its partitions count its records. Nodes of version 0.1 have neither.
+// A share group's coordinator has its lag, and the leaders of its partitions count its records.
 function joinShareGroups(nodes) {
-  const groups = new Map(nodes.flatMap(n => n.shareGroups ?? []).map(g => [g.name, g]));
-  for (const d of nodes.flatMap(n => n.deliveries ?? []).filter(d => groups.has(d.name)))
+  const groups = new Map(nodes.flatMap(n => n.shareGroups).map(g => [g.name, g]));
+  for (const d of nodes.flatMap(n => n.deliveries).filter(d => groups.has(d.name)))
     for (const k in DELIVERIES) groups.get(d.name)[k] = (groups.get(d.name)[k] ?? 0) + d[k];
   return [...groups.values()].sort((a, b) => b.lag - a.lag || byName(a, b));
 }
@@ -396,7 +396,7 @@ function whyNoGroup(s) {
 }
 
 function deliveriesSection(s, name) {
-  const parts = s.up.flatMap(n => n.deliveries ?? []).filter(d => d.name === name);
+  const parts = s.up.flatMap(n => n.deliveries).filter(d => d.name === name);
   return section('Records', 'counted by the present leaders of the partitions',
     el('div', {className: 'tiles'}, Object.entries(DELIVERIES).map(([k, title]) => tile(title, [whole(sum(parts.map(d => d[k])) ?? 0), '']))));
 }

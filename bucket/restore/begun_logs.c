@@ -1,18 +1,18 @@
-/* Kafka and weir 0.2.0 ignore restore.point, so clients may have used a topic between two attempts. The end of a log then says nothing about
+/* Kafka ignores restore.point, so clients may have used a topic between two attempts. The end of a log then says nothing about
  * what it has. So a log is continued only if a restore has written its last batch below the goal. Tiered topics need no check, because
- * those programs can't run in their cluster. */
+ * Kafka can't run in their cluster. */
 #include "bucket/restore/internal.h"
 
 static bool refuse_log(struct restore *r, const struct restored_partition *p)
 {
     if (!restore_update_topics(r) || p->topic->state != TOPIC_RESTORING) /* another tool has finished it */
         return !r->err;
-    return restore_fail(
-        r, E_INVALID_REQUEST,
-        "Others have written to %.*s-%d or deleted from it since the restore began, as Kafka and weir 0.2.0 "
-        "allow. To keep the topic as it is, remove its setting " SETTING_RESTORE_POINT ". To get the "
-        "point's records, restore it under another name with --topic and --as.",
-        TEXT(p->topic->wanted.name), p->saved.index);
+    return restore_fail(r, E_INVALID_REQUEST,
+                        "Others have written to %.*s-%d or deleted from it since the restore began, as Kafka "
+                        "allows. To keep the topic as it is, remove its setting " SETTING_RESTORE_POINT
+                        ". To get the "
+                        "point's records, restore it under another name with --topic and --as.",
+                        TEXT(p->topic->wanted.name), p->saved.index);
 }
 
 /* Sets p->found, unless the log has nothing to check. Returns why it must be tried again. */

@@ -51,7 +51,7 @@ bool restore_plan_features(struct restore *r)
             raise_feature(r, for_clients[i], image_feature(r->image, for_clients[i]), "");
     if (!r->can_tier && r->bucket_url[0] && has_tiered_topic(r->image)) {
         raise_feature(r, FEATURE_WEIR, WEIR_VERSION_TIERS,
-                      " for tiered storage. That closes the way back to Kafka and to weir 0.2.0");
+                      " for tiered storage. That closes the way back to Kafka");
         r->can_tier = true;
     }
     return true;

@@ -148,8 +148,7 @@ static struct api_error check_topic_tiering(const struct image *tip, struct ctl_
         return api_error(o, E_INVALID_CONFIG, TIERED_POLICY_TEXT);
     if (image_feature(tip, FEATURE_WEIR) < WEIR_VERSION_TIERS)
         return api_error(o, E_INVALID_CONFIG,
-                         "Tiered storage needs weir.version 2, which closes the way back to Kafka and to "
-                         "weir 0.2.0 for good. "
+                         "Tiered storage needs weir.version 2, which closes the way back to Kafka for good. "
                          "To raise it, run `weir features upgrade --feature weir.version=2`.");
     return API_OK;
 }

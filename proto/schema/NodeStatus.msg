@@ -73,7 +73,7 @@ response
         MaxBytes        int64           0+
         LargestUser     bytes?          0+  default=null
         LargestBytes    int64           0+
-    # Of weir. Version 0.1.0 doesn't send it.
+    # Of weir.
     SoftwareVersion     string          0+  tag=21
     # How many voters the quorum should have, as far as this node can tell.
     ExpectedVoters      int32           0+  tag=22
@@ -95,5 +95,5 @@ response
     # How many topics have restore.point, and the first of them.
     RestoringTopics     int32           0+  tag=26
     FirstRestoringTopic string          0+  tag=27 entity=topicName
-    # A BalancerStatus. Brief leaves it out, and so does weir 0.2.0.
+    # A BalancerStatus. Brief leaves it out.
     Balancer            bytes           0+  tag=28

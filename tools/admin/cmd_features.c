@@ -248,8 +248,7 @@ static bool confirm_weir_version(struct tool *t, const struct updates *u)
         raises |= u->type == UPGRADE && u->v[i].level > 0 && strcmp(u->v[i].name, FEATURE_WEIR) == 0;
     if (!raises)
         return true;
-    tool_warn(t, "with " FEATURE_WEIR " above 0, this cluster can never go back to Kafka; "
-                 "above 1, neither to weir 0.2.0");
+    tool_warn(t, "with " FEATURE_WEIR " above 0, this cluster can never go back to Kafka");
     return flag_given(&t->flags, "dry-run") ||
            screen_confirm(t, CONFIRM_REQUIRED,
                           "This raises " FEATURE_WEIR ", which can't be set to 0 again.");

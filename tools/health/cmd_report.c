@@ -143,8 +143,7 @@ static void log_add(struct report *r, const struct client_call *call, const char
     const struct NodeLogResponse *out = call->err ? NULL : call->out;
 
     if (call->err == E_UNSUPPORTED_VERSION)
-        bytes_printf(&r->text,
-                     "This node runs Apache Kafka or an older weir, which don't send their log lines.\n");
+        bytes_printf(&r->text, "This node runs Apache Kafka, which doesn't send its log lines.\n");
     else if (call->err)
         bytes_printf(&r->text, "The log lines can't be read: %s\n", err_text(call->err));
     else if (out->error_code)

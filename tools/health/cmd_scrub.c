@@ -128,7 +128,7 @@ static const char *failure_text(struct tool *t, const struct client_call *call)
     const struct ScrubResponse *out = call->out;
 
     if (call->err == E_UNSUPPORTED_VERSION)
-        return "this command needs weir, and the broker runs Apache Kafka or an older version";
+        return "this command needs weir, and the broker runs Apache Kafka";
     if (call->err)
         return arena_printf(&t->arena, "it doesn't respond (%s)", err_text(call->err));
     return out->error_code ? tool_error_text(t, out->error_code, SLICE_NULL) : NULL;

@@ -223,13 +223,13 @@ static void report_version(struct world *w, int broker, const char *version)
 }
 static void one_version_unknown(struct world *w)
 {
-    report_version(w, 0, "0.2.0");
-    report_version(w, 2, "0.2.0");
+    report_version(w, 0, "0.4.0");
+    report_version(w, 2, "0.4.0");
 }
 static void half_upgraded(struct world *w)
 {
     one_version_unknown(w);
-    report_version(w, 1, "");
+    report_version(w, 1, "0.3.0");
 }
 static void drained_broker_down(struct world *w)
 {
@@ -306,7 +306,7 @@ static const struct {
      "`weir consumer-groups --describe --all-groups -b h:1`"},
     {voter_missing, VERDICT_WARNING, "only 2 of 3 voters (controller 1 and controller 2)", "add-controller"},
     {one_version_unknown, VERDICT_OK, NULL, NULL},
-    {half_upgraded, VERDICT_WARNING, "runs weir 0.2.0 (nodes 1 and 3) and 0.1.0 (node 2)", "same version"},
+    {half_upgraded, VERDICT_WARNING, "runs weir 0.4.0 (nodes 1 and 3) and 0.3.0 (node 2)", "same version"},
     {drained_broker_down, VERDICT_WARNING, "broker 3 (h:0) is down",
      "`weir cluster unregister --id 3 -b h:1`"},
     {broker_of_hidden_topics_down, VERDICT_WARNING, "broker 3 (h:0) is down", "`weir drain 3 -b h:1`"},

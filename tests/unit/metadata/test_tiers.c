@@ -196,7 +196,7 @@ TEST(tiers, they_need_their_level)
 
     start_untiered(&w, 1);
     const char *refusal = set(&w, SETTING_TIERED, "true");
-    CHECK(strstr(refusal, "way back to Kafka and to weir 0.2.0") &&
+    CHECK(strstr(refusal, "way back to Kafka") &&
           strstr(refusal, "features upgrade --feature weir.version=2"));
     CHECK_OK(set_level(&w, 2));
     CHECK_EQ(set_level(&w, 1), E_INVALID_UPDATE_VERSION);

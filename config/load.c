@@ -243,7 +243,7 @@ static void rename_token_key(struct properties *given)
             given->v[i].name = name;
 }
 
-/* Kafka ignores a plain ssl.client.auth on SASL_SSL listeners. weir applies it, because clusters rely on that since 0.1.0. */
+/* Kafka ignores a plain ssl.client.auth on SASL_SSL listeners. weir applies it, because clusters rely on that. */
 static void warn_of_client_auth(struct loading *l, const struct property *p)
 {
     struct arena *a = &l->c->arena;

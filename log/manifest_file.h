@@ -12,7 +12,7 @@
  *     a row:  base 8, end 8, size 8, max timestamp 8, headers CRC 4, rows of .txnindex 4, its CRC 4, flags 1 (1: compacted, 2: unscanned),
  *             the CRC of the snapshot at its base, or at a later start of a log with a past (past.h) 4
  *
- * Kafka and weir 0.1.0 remove all files named *.deleted when they open a log, before they change it. So a manifest never outlives their
+ * Kafka removes all files named *.deleted when it opens a log, before it changes the log. So a manifest never outlives Kafka's
  * work, however they end. The highest generation counts, so two writers need no lock; each removes the generations before its own.
  *
  * Loop: any that may wait for the disk. Encoding and decoding are pure. */

@@ -4,7 +4,7 @@
  *     weir-set-aside.<state>.<wall clock in ms>.<topic id>.<topic>-<partition>.<first offset in 20 digits>.log
  *
  * The file has the segment's bytes unchanged, so `weir dump` reads it. A long topic name loses its beginning. Another format would get
- * another prefix. Kafka and weir 0.1.0 ignore these files, and they stay when the replica moves. broker/data/storage/set_aside_files.h deletes them.
+ * another prefix. Kafka ignores these files, and they stay when the replica moves. broker/data/storage/set_aside_files.h deletes them.
  *
  * Loop:   any that may wait for the disk.
  * Always: 1. A copy is durable when the call returns. Until it is complete, its state is SET_ASIDE_PARTIAL.

@@ -1,5 +1,5 @@
 /* What the balancer (broker/control/balancer) keeps in the metadata, and its decision. All of it is in cluster-wide settings, which Kafka
- * and older versions of weir store and ignore.
+ * stores and ignores.
  *
  * balancer.moves lists the reassignments that the balancer has begun, its *own moves*. The version comes first, and then a word for each:
  *

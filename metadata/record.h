@@ -68,7 +68,7 @@ struct record_partition {
     int32_t leader_epoch;
     int32_t partition_epoch;
     /* The last leader epoch that may lack committed records, after an unclean election or without a witness that was given up; 0: none.
-     * Kafka and weir 0.1.0 leave it out of their snapshots, so only alarms may depend on it. */
+     * Kafka leaves it out of its snapshots, so only alarms may depend on it. */
     int32_t unclean_epoch;
     struct slice owner; /* the user who has added it (kinds/owners.c); null: unknown */
     bool recovering;    /* LeaderRecoveryState: elected uncleanly */

@@ -153,7 +153,7 @@ enum err proto_record_type(struct slice topic, struct slice key, const struct pr
     return *out ? E_OK : E_UNSUPPORTED_VERSION;
 }
 
-/* Release 0.1.0 has stored the strings of clients without repairing them. */
+/* weir 0.1.0 stored the strings of clients without repairing them, and no upgrade rewrites those records. */
 static enum err read_after_prefix(const struct proto_type *t, int version, struct slice in, struct arena *a,
                                   void *out)
 {

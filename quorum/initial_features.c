@@ -7,10 +7,10 @@
 #define NAME "bootstrap.checkpoint"
 enum { BYTES_MAX = 1 << 20 };
 
-/* A node with a new disk writes the file even in an existing cluster, which may still go back to Kafka or to weir 0.1.0. Both refuse to
- * start if the file has a metadata.version that they don't know. So levels that 0.1.0 lacks go into a file that neither reads. */
+/* A node with a new disk writes the file even in an existing cluster, which may still go back to Kafka. Kafka refuses to
+ * start if the file has a metadata.version that it doesn't know. So levels that Kafka 4.3 lacks go into a file that Kafka doesn't read. */
 #define OWN_NAME "weir-bootstrap.checkpoint"
-enum { METADATA_VERSION_OF_0_1 = 30 };
+enum { METADATA_VERSION_OF_KAFKA_4_3 = 30 };
 
 static void free_image(struct image *i, struct free_list *g)
 {
@@ -30,7 +30,7 @@ static void feature_add(struct image *i, struct free_list *g, const char *name, 
 enum err bootstrap_write(struct io *io, const char *dir, const struct initial_features *features,
                          const struct initial_users *users)
 {
-    bool is_newer = features->metadata > METADATA_VERSION_OF_0_1 || features->weir > 0;
+    bool is_newer = features->metadata > METADATA_VERSION_OF_KAFKA_4_3 || features->weir > 0;
     struct snapshot_writer w;
     struct bytes out;
     struct image *image;

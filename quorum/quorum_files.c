@@ -48,9 +48,7 @@ enum {
  * 1. Everything before it was synced: it is raised after each sync of the log, and lowered, durably, before the log is truncated.
  * 2. No acknowledgement waits for the sync of a raise: it is exact after a killed process, and may be an older number after a power cut.
  * 3. Each write finds it by its name. Open files take writes even if the disk has lost their names, and the next start must notice that.
- * 4. Only the bytes of that line are read, so each write repairs any damage.
- *
- * weir-log-batches can't replace it: weir 0.1.0 reads this file, and lowers only this one when it truncates the log. */
+ * 4. Only the bytes of that line are read, so each write repairs any damage. */
 
 #define END_FILE "weir-log-end"
 enum { DIGITS = 20, LINE_LEN = DIGITS + 1 + 8 + 1 };

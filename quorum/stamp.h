@@ -3,8 +3,8 @@
  *
  * 1. The node that creates a batch stamps it, and all others copy its bytes.
  * 2. A node doesn't start with a batch whose stamp is wrong, and doesn't take one from its leader.
- * 3. The stamp is in the base sequence, which the CRC covers, and which means nothing without a producer id. Kafka and weir 0.1.0
- *    ignore it. Their own batches have -1 there, and fit anywhere.
+ * 3. The stamp is in the base sequence, which the CRC covers, and which means nothing without a producer id. Kafka
+ *    ignores it. Its own batches have -1 there, and fit anywhere.
  *
  * If `cluster_id` is NULL, nothing is stamped and everything fits.
  *

@@ -3,7 +3,7 @@
  *
  * 1. The list has no gap. An append extends it from the bytes in memory, and a start from the batches that it finds after the list's end.
  * 2. A batch that is read from the log is replayed or sent only if the list confirms it.
- * 3. Kafka and weir 0.1.0 change the log and leave the list's file alone, and a power cut may leave an older file. That does no harm: in
+ * 3. Kafka changes the log and leaves the list's file alone, and a power cut may leave an older file. That does no harm: in
  *    Raft, an offset and its epoch determine the batch there and all before it. So a start keeps the list up to the last batch whose
  *    offset still has the same epoch.
  *

@@ -5,7 +5,7 @@
  *     version 2 (0), generation 8, blocks, and then any bytes
  *     a block:   length of its entries 4, entries, CRC-32C of the file up to here 4
  *     an entry:  topic id 16, partition 4, count 4, and that many times: leader epoch 4, start offset 8
- *                A single epoch that starts at EPOCH_START_UNKNOWN says that Kafka or weir 0.1.0 has run up to that epoch.
+ *                A single epoch that starts at EPOCH_START_UNKNOWN says that Kafka has run up to that epoch.
  *
  * 1. A file ends before its first invalid block. Of the files that have a block, the one with the higher generation counts, and there the
  *    last entry of each partition.

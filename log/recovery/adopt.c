@@ -1,4 +1,4 @@
-/* Makes rows for a log that has no manifest: Kafka or weir 0.1.0 has written it last, its manifest is lost, or it never had one, like a
+/* Makes rows for a log that has no manifest: Kafka has written it last, its manifest is lost, or it never had one, like a
  * log before its first checkpoint and the metadata log.
  *
  * 1. Of what was synced, only the headers after each segment's last index row are read.

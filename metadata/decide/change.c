@@ -415,7 +415,7 @@ static bool is_healthier(const struct changer *c, const struct change *ch, int32
     return changer_health(c, ch, id, NOBODY) < changer_health(c, ch, than, NOBODY);
 }
 
-/* Kafka and weir 0.1.0 call no replica unverified. That must not bring them all leaders during an upgrade. */
+/* Kafka calls no replica unverified. That must not bring its brokers all leaders during a move to weir. */
 static bool is_unverified(const struct changer *c, const struct change *ch, int32_t id)
 {
     return health_is_unverified(c->out->rules->health, &ch->old, id) &&

@@ -9,8 +9,8 @@
  *     repair is awaited until the timeout. They do count before good records that may be committed.
  *  4. Where logs fork, a branch with two witnesses wins. Otherwise the one with the highest stored epoch does (followed_epoch), or else
  *     the one with the newest batch. What a replica has stored describes that leader's log, so it counts for any log that agrees with it.
- *  5. Kafka and weir 0.1.0 store no epochs. So if a witness at the fork comes from them, the others have a say only with an
- *     epoch that is at least that of its upgrade.
+ *  5. Kafka stores no epochs. So if a witness at the fork comes from Kafka, the others have a say only with an
+ *     epoch that is at least that of its move to weir.
  *
  * No committed record is lost. Of two witnesses one is intact. It has the record, and has stored the epoch of the commit or a later one.
  * All leaders since then have had the record too. So a branch that forks off before it has only lower stored epochs, and no intact
@@ -39,7 +39,7 @@ struct log_summary {
     bool durable;          /* log.durable */
     bool was_in_sync;      /* this process has had the log open as a member of the ISR */
     bool stopped_cleanly;  /* in the broker epoch that the controller knew before this one */
-    bool written_by_kafka; /* Kafka or weir 0.1.0 has run up to followed_epoch, and nothing is stored */
+    bool written_by_kafka; /* Kafka has run up to followed_epoch, and nothing is stored */
     /* A checksum proves that the log up to followed_end is a part of the log of that epoch's leader. A replica stores this before it
      * acknowledges a record, and before it joins or proposes an ISR. */
     int32_t followed_epoch;

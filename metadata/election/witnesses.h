@@ -9,15 +9,16 @@
  *  3. When a leader proposes an ISR of min.insync.replicas or more, only its members stay witnesses. After an unclean election only the
  *     leader does. A replica that is removed, unregistered or copied anew is no witness any more.
  *  4. The witnesses are the ISR, the ELR and LastKnownElr together, but without a leader that a non-empty LastKnownElr leaves out. So the
- *     ELR means what it means in Kafka. Kafka and weir 0.1.0 elect from LastKnownElr only if it has one entry, which they take for the
+ *     ELR means what it means in Kafka. Kafka elects from LastKnownElr only if it has one entry, which Kafka takes for the
  *     last leader. It lists all witnesses if they differ from the ISR and the ELR.
  *
  * Memory: results are in the arena, or lent by the arguments. */
 #pragma once
 #include "metadata/image.h"
 
-bool broker_reports_logs(const struct image_broker *b); /* false: it has registered as Kafka or weir 0.1.0 */
-/* False if the partition keeps Kafka's election: the ELR feature is off, it has one replica, or one on Kafka or weir 0.1.0. */
+/* False if its registration lacks weir.version, as Kafka's does. */
+bool broker_reports_logs(const struct image_broker *b);
+/* False if the partition keeps Kafka's election: the ELR feature is off, it has one replica, or one on Kafka. */
 bool witnesses_are_kept(const struct image *image, struct ids replicas);
 bool is_witness_of(const struct record_partition *p, int32_t broker);
 struct ids witnesses_of(struct arena *a, const struct record_partition *p); /* in the order of the replicas */

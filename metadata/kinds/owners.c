@@ -2,8 +2,8 @@
  *
  * 1. A topic, a partition and a setting belong to the user whose request has written them. So whoever enlarges another's topic
  *    pays for that. A delegation token belongs to its requester.
- * 2. The owner is a tagged field of the record, and so outlasts snapshots, restarts and controllers. Kafka and weir 0.1.0 skip the
- *    field and leave it out of their snapshots. So it may restrict what is allowed, but never allow anything.
+ * 2. The owner is a tagged field of the record, and so outlasts snapshots, restarts and controllers. Kafka skips the
+ *    field and leaves it out of its snapshots. So the field may restrict what is allowed, but never allow anything.
  * 3. All else is in the common account: what has no such field, and ACLs, quotas and credentials, which need rights on the cluster.
  * 4. The map has the sums of exactly those users who own something. */
 #include "base/check.h"

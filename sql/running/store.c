@@ -22,7 +22,7 @@
 #define CHECKPOINT_KEY "#checkpoint"
 #define VERSION        "2"
 
-/* What weir 0.2.0 wrote. */
+/* What weir 0.2.0 wrote. No upgrade converts or deletes such a state, so it is recognized to be refused. */
 #define OLD_VERSION   "1"
 #define OLD_FIRST_KEY "#definition"
 

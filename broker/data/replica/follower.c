@@ -84,7 +84,7 @@ static void note_agreement(struct partitions *ps, struct partition *p)
     }
 }
 
-/* Kafka and weir 0.1.0 send no digests. */
+/* Kafka sends no digests. */
 static struct slice confirmed_records(const struct FetchResponse_PartitionData *in)
 {
     return in->digests.p ? digests_confirm(in->digests, in->records) : in->records;
@@ -158,7 +158,7 @@ static struct follower_work plan_truncation(struct partitions *ps, struct partit
     return (struct follower_work){.kind = WORK_TRUNCATE, .step = step};
 }
 
-/* Precedes the append of `batches`. Kafka and weir 0.1.0 don't say what they have purged, so the follower only warns its own followers. */
+/* Precedes the append of `batches`. Kafka doesn't say what it has purged, so the follower only warns its own followers. */
 static void note_purges(struct partitions *ps, struct partition *p,
                         const struct FetchResponse_PartitionData *in, struct slice batches)
 {
@@ -253,7 +253,7 @@ static enum err apply_records(struct partitions *ps, struct partition *p,
     return follow_leader_offsets(ps, p);
 }
 
-/* This precedes the append, because the leader hasn't compared the epochs of the new batches yet. Kafka and weir 0.1.0 don't say where their
+/* This precedes the append, because the leader hasn't compared the epochs of the new batches yet. Kafka doesn't say where its
  * epoch begins, but its first batch does. */
 static bool must_store_epoch(const struct partition *p, const struct FetchResponse_PartitionData *in)
 {

@@ -136,7 +136,7 @@ void partition_wait_deleted(struct partitions *ps, struct partition *p, struct h
 
 /* The last leader epoch that the replica has stored, and the offset up to which its log is known to be a part of that leader's. */
 struct epoch_end partition_followed_epoch(const struct partition *p);
-/* True if Kafka or weir 0.1.0 has run up to that epoch, so that nothing is stored. */
+/* True if Kafka has run up to that epoch, so that nothing is stored. */
 bool partition_is_written_by_kafka(const struct partition *p);
 /* A follower fetches from `offset`, so it has all records before it. This is what raises the high watermark.
  * E_NOT_LEADER_OR_FOLLOWER: it isn't a replica, or that process isn't the registered one any more */

@@ -22,7 +22,7 @@
  *     joins a busy leader, and a slow one seldom holds up writes.
  *  7. A refused change is proposed again after a back-off that doubles, or when the partition has changed.
  *  8. A follower that the controller has taken out of the ISR stays a witness until the leader has proposed an ISR without it. Kafka's
- *     controllers and those of weir 0.1.0 leave it listed, so it also suffices that they accept the proposal. It is then repeated
+ *     controllers leave it listed, so it also suffices that they accept the proposal. It is then repeated
  *     now and then, because a newer controller would believe the list.
  *  9. Tiered records are committed. A leader's high watermark passes them whatever rules 2 and 5 say.
  *

@@ -5,7 +5,7 @@
  *    a moment before. So it doesn't depend on a further disk, nor on where a replica is.
  * 3. A write that fails is repeated until the node stops. If that takes long, its replicas give way (dir_watch.h).
  * 4. The files are checked at the start, and every log.flush.offset.checkpoint.interval.ms.
- * 5. Kafka and weir 0.1.0 acknowledge records without the journal. If this broker's last registration is theirs, each replica gets an entry
+ * 5. Kafka acknowledges records without the journal. If this broker's last registration is Kafka's, each replica gets an entry
  *    that says so. It names the leader epoch, so it stays true if the journal is put back to it.
  *
  * Loop: the first serving loop; new and drop on the control loop. */

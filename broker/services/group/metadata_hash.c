@@ -86,7 +86,7 @@ static int64_t hash_group(const struct groups *gs, const struct image_topic **to
     return (int64_t)hash;
 }
 
-/* Release 0.1.0 stores this as the hash, so it must not change. */
+/* It must not change: weir 0.1.0 stored it as the hash, and a group keeps that hash through all upgrades until its topics change. */
 static int64_t fingerprint_topics(const struct image_topic **topics, int n)
 {
     uint64_t sum = 0;

@@ -1,7 +1,7 @@
 /* Who pays for a group, a transactional id or the state of a share partition (base/fairness/account.h).
  *
  * Format: a record names the owner in a header with the key "user", whose value is the user's name. Another format would get another key.
- *         Kafka and weir 0.1.0 ignore headers, and compaction keeps them. Every record that can outlive the others of its item has the
+ *         Kafka ignores headers, and compaction keeps them. Every record that can outlive the others of its item has the
  *         header, so no deletion hides the owner. Tombstones have none, and no record has one while nobody logs in.
  * Always: 1. an item belongs to the user that its last record with a header names, or else to the common account
  *         2. a user who writes to an item takes it over. So nobody grows at another's cost, and items without an owner get one

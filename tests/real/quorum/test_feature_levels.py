@@ -1,4 +1,4 @@
-"""A cluster that has come from weir 0.1.0 or an older Kafka raises its feature levels as the manual says."""
+"""A cluster that has begun with older feature levels raises them as the manual says."""
 import json
 
 from harness import clients, wire

@@ -34,7 +34,7 @@ void bad_disks_separate_metadata(struct bad_disks *b,
 
 /* Lets some seeds have misdirected batches. They can look like a producer's last ones, so only outages/ledger.h can judge them. */
 void bad_disks_draw_misdirected_batches(struct bad_disks *b);
-/* Leaves the logs of a stopped cluster as Kafka or weir 0.1.0 would. That is no damage. Under the second rule it does nothing. */
+/* Leaves the logs of a stopped cluster as Kafka would. That is no damage. Under the second rule it does nothing. */
 void bad_disks_remove_all_manifests(struct bad_disks *b);
 void bad_disks_remove_replica(struct bad_disks *b, int node, int partition); /* as the operator */
 

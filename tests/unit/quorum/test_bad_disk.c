@@ -155,7 +155,7 @@ static const struct saved_file *newest_file(struct vworld *w, int node, const ch
     return &files->v[i];
 }
 
-/* Lets the first `n` nodes go on like weir 0.1.0. */
+/* Lets the first `n` nodes go on without stamps, as Kafka does. */
 static void restart_without_stamps(struct vworld *w, int n)
 {
     for (int i = 1; i <= n; i++) {

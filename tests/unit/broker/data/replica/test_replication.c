@@ -428,7 +428,7 @@ TEST(replication, a_leader_that_cannot_store_its_epoch_admits_a_successor)
 
 static const bool STAYS_LISTED[] = {false, true};
 
-/* Nothing commits without a fenced witness before the controller has accepted an ISR without it. Older controllers leave it listed. */
+/* Nothing commits without a fenced witness before the controller has accepted an ISR without it. Kafka's controllers leave it listed. */
 TEST_EACH(replication, the_high_watermark_waits_for_a_witness, STAYS_LISTED)
 {
     struct fixture w;

@@ -110,9 +110,8 @@ class BusyCluster:
             assert json.loads(printed)["status"] in ("OK", "WARNING") and "report its status" not in printed, printed
 
     def level(self):
-        """The level of the feature weir.version. A version that supports only level 0 doesn't list the feature."""
-        listed = re.search(r"Feature: weir.version.*FinalizedVersionLevel: (\d+)", self.machines.weir("features", "describe"))
-        return int(listed[1]) if listed else 0
+        """The level of the feature weir.version."""
+        return int(re.search(r"Feature: weir.version.*FinalizedVersionLevel: (\d+)", self.machines.weir("features", "describe"))[1])
 
     def end_and_check(self):
         load.end_and_check_transactions(self.machines, *self.writers)

@@ -1,4 +1,4 @@
-"""What tests/deploy/test_upgrade.py does with the features that are new since 0.2.0."""
+"""What tests/deploy/test_upgrade.py does with the newest features. 0.4.0 adds none so far, so these are those of 0.3.0."""
 import json
 
 from deploy.machines import SHARED

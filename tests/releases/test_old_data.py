@@ -1,4 +1,4 @@
-"""The present version starts from the data directories that each release has written."""
+"""The present version starts from the data directories that each supported release has written."""
 import json
 import shutil
 
@@ -8,28 +8,23 @@ from harness.node import Node
 from releases import data, services
 
 pytestmark = pytest.mark.basic
+EACH_RELEASE = pytest.mark.parametrize("archive", sorted(path.name for path in data.HERE.glob("*.tar.xz")))
 
 
-def releases_since(*first):
-    names = sorted(path.name for path in data.HERE.glob("*.tar.xz"))
-    return pytest.mark.parametrize("archive", [name for name in names if tuple(map(int, name.split(".")[:3])) >= first])
-
-
-@releases_since(0, 1)
+@EACH_RELEASE
 @pytest.mark.parametrize("ending", data.ENDINGS)
 def test_node_serves_the_data_of_a_release_and_adds_to_it(tmp_path, archive, ending):
     shutil.unpack_archive(data.HERE / archive, tmp_path)
     node = data.NodeWithLogin(tmp_path / "node", data.SETTINGS)
     (tmp_path / ending).rename(node.data)
     expected = json.loads((tmp_path / f"{ending}.json").read_text())
-    seen = data.observe(node.start())
-    assert seen == dict.fromkeys(seen, []) | expected  # what a release didn't have yet is empty
+    assert data.observe(node.start()) == expected
     node.weir("scrub")
     data.write_in_transactions(node, ["aborted", "new"])
     assert [record[3] for record in data.records_of(node, "payments", 0)] == [record[3] for record in expected["payments-0"]] + ["new"]
 
 
-@releases_since(0, 1)
+@EACH_RELEASE
 def test_the_password_that_a_release_has_derived_still_works(tmp_path, archive):
     """The node derives the password from authority.pem at each start. The client has the one that the release wrote."""
     shutil.unpack_archive(data.HERE / archive, tmp_path)
@@ -38,7 +33,7 @@ def test_the_password_that_a_release_has_derived_still_works(tmp_path, archive):
     node.start().weir("topics --create --topic t", "--command-config", tmp_path / "secured/client.properties")
 
 
-@releases_since(0, 3)
+@EACH_RELEASE
 @pytest.mark.parametrize("source", ["disk", "backup"])
 def test_schemas_tiered_records_and_queries_of_a_release_go_on(tmp_path, archive, source):
     shutil.unpack_archive(data.HERE / archive, tmp_path)

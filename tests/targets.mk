@@ -17,6 +17,7 @@ pytest = $(PYTEST) -q -n $(1) --dist=loadgroup -m '$(2)$(if $(EXCEPT), and not (
 # Tests of real processes wait most of the time, so more of them run at once than there are cores.
 CORES := $(shell nproc)
 JOBS ?= $(shell expr $(CORES) + 3)
+INTEGRATION_TESTS := tests $(addprefix --ignore=tests/,sim tidy deploy)
 
 test: ## unit tests, simulation, and a real cluster with real clients and kills; six minutes
 	@$(INSTALL) $(BUILD_PACKAGES) $(TEST_PACKAGES)
@@ -29,6 +30,28 @@ MINUTES ?= inf
 soak: packages ## what is too long for .ci/run; continues where it stopped (MINUTES=n, ONLY=part,… of tests/soak.py; needs root)
 	@$(INSTALL) $(SOAK_PACKAGES)
 	WERROR=-Werror tests/soak.py $(MINUTES) $(ONLY)
+
+# It reports even if a test has failed. tests/coverage/counters.c explains the folders of counters, and WRITE_COVERAGE.
+MEASURED := weir weir-console unit unit_uv sim wire_gen schema_probe sql_probe
+coverage: ## which lines the tests of `make test` run, for each folder (ONLY=word: these integration tests in place of the basic ones)
+	@$(INSTALL) $(BUILD_PACKAGES) $(TEST_PACKAGES)
+	@$(call programs,coverage,$(MEASURED))
+	@find build/coverage -name '*.gcda' -delete
+	@for name in $(MEASURED); do rm -rf build/coverage/$$name.counters; mkdir build/coverage/$$name.counters; done
+	@failed=0; \
+	build/coverage/unit -j || failed=1; \
+	build/coverage/unit_uv || failed=1; \
+	build/coverage/sim $(or $(SEEDS),3) || failed=1; \
+	V=coverage $(call pytest,$(JOBS),$(if $(ONLY),not quiet,basic) and not soak) $(INTEGRATION_TESTS) || failed=1; \
+	for name in $(MEASURED); do WRITE_COVERAGE=1 build/coverage/$$name || failed=1; done; \
+	python3 tests/coverage/report.py build/coverage && exit $$failed
+ifeq ($(V),coverage)
+# Only the product is measured. gcc would replace fork() and execv() by functions that reset the counters.
+$(call obj,$(LIB_SRC) $(UV_SRC) $(CONSOLE_SRC) tools/weir.c): ALL_CFLAGS += -O0 -U_FORTIFY_SOURCE --coverage -fprofile-update=single \
+	-fno-builtin-fork -fno-builtin-execv
+$(addprefix $(B)/,$(MEASURED)): $(B)/tests/coverage/counters.o
+$(addprefix $(B)/,$(MEASURED)): private ALL_LDFLAGS += --coverage -fuse-ld=bfd -Wl,-T,tests/coverage/counters.ld -Wl,--wrap=__gcov_exit
+endif
 
 # The other steps of .ci/run.
 
@@ -44,7 +67,7 @@ tidy: packages test-build ## layers, calls to the outside, globals, lengths, dea
 	$(call pytest,$(CORES),not soak) tests/tidy
 
 integration: packages integration-build ## real faults, clients of five languages, Kafka's tools, Streams (ONLY=word)
-	$(call pytest,$(JOBS),not soak and not quiet) tests $(addprefix --ignore=tests/,sim tidy deploy)
+	$(call pytest,$(JOBS),not soak and not quiet) $(INTEGRATION_TESTS)
 
 asan: packages asan-build ## the tests of real processes that are marked `asan`, and a few seeds, with sanitizers (ONLY=word)
 	V=asan $(call pytest,$(JOBS),asan and not soak) tests
@@ -104,5 +127,5 @@ $(B)/fuzz_%: tests/fuzz/fuzz_%.c $(wildcard tests/fuzz/*.h) $(FUZZ_WITH)
 $(B)/canary_%: tests/fuzz/fuzz_%.c $(wildcard tests/fuzz/*.h) $(FUZZ_WITH)
 	$(CC) $(ALL_CFLAGS) -DFUZZ_CANARY $(ALL_LDFLAGS) -fsanitize=fuzzer,address,undefined -fno-sanitize=pointer-overflow $< $(FUZZ_WITH) -o $@ $(LIBS)
 
-.PHONY: test soak unit sim tidy integration asan quiet deploy-test package-test manual-test upgrade-test image-test dist-test \
+.PHONY: test soak coverage unit sim tidy integration asan quiet deploy-test package-test manual-test upgrade-test image-test dist-test \
 	packages fmt test-build integration-build asan-build deploy-build tsan-build fuzz-build

@@ -1,5 +1,6 @@
 /* Expiry and candidates. Two objects with the same key are both kept if one is needed. */
 #include "bucket/sweep/rules.h"
+#include "base/check.h"
 #include "base/compression/codec.h"
 #include <stdlib.h>
 #include <sys/param.h>
@@ -43,6 +44,7 @@ void candidates_spare(struct candidates *c, uint64_t key)
 {
     uint64_t *found = find_candidate(c, key);
 
+    ASSERT(c->n == c->n_sorted && !(found && *found & COUNTED)); /* the counting hasn't begun */
     if (found)
         *found = key;
 }
@@ -78,4 +80,11 @@ bool candidates_are_valid(const struct candidates *c)
         if (c->v[i] & COUNTED || (i > 0 && compare_keys(&c->v[i - 1], &c->v[i]) >= 0))
             return false;
     return true;
+}
+
+bool candidates_have_doomed(const struct candidates *c, uint64_t key)
+{
+    const uint64_t *found = find_candidate(c, key);
+
+    return found && *found == (key | SWEEPS_UNTIL_REMOVAL);
 }

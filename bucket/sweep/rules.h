@@ -26,9 +26,12 @@ struct candidates {
     VECTOR(uint64_t); /* a key, plus the number of sweeps */
     int n_sorted;     /* the others are new in this sweep */
 };
-/* A sweep first spares all needed objects, then counts those that are listed, and then ends. */
+/* A sweep first spares all needed objects, then counts those that are listed, and then ends. Once it has been counted, an object may be
+ * doomed, and it would be too late to spare it. */
 void candidates_spare(struct candidates *c, uint64_t key);
 /* Returns true, once in a sweep, if the object may go. It becomes a candidate only if it is known to be unneeded. */
 bool candidates_count(struct candidates *c, struct heap *heap, uint64_t key, bool is_unneeded);
-void candidates_end_sweep(struct candidates *c);       /* keeps only those that were counted */
-bool candidates_are_valid(const struct candidates *c); /* between sweeps */
+void candidates_end_sweep(struct candidates *c); /* keeps only those that were counted */
+/* These two are for the time between sweeps. */
+bool candidates_are_valid(const struct candidates *c);
+bool candidates_have_doomed(const struct candidates *c, uint64_t key);

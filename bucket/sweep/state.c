@@ -4,6 +4,7 @@
  *            list of candidates 8
  *     span   epoch 4, mark 4, first offset 8, last offset 8 */
 #include "bucket/sweep/state.h"
+#include "base/check.h"
 #include "bucket/format/encoding.h"
 
 #define STATE_NAME "sweep/state"
@@ -20,10 +21,18 @@ static void encode_history(struct bytes *to, const struct history *h)
     }
 }
 
+/* A state that the next sweeper refuses would count as lost, without a message, and nothing would ever be removed. */
+static void assert_readable(const struct sweep_state *state)
+{
+    ASSERT(state->history.n <= HISTORY_SPANS_MAX && state->accepted.n <= HISTORY_SPANS_MAX);
+    ASSERT(state->candidates.n <= CANDIDATES_MAX && candidates_are_valid(&state->candidates));
+}
+
 enum err sweep_state_write(struct bucket_call *c, struct sweep_state *state)
 {
     struct bytes b = {.heap = c->heap};
 
+    assert_readable(state);
     io_random(bucket_io(c->bucket), &state->version, sizeof(state->version));
     encode_int(&b, 8, state->version);
     encode_int(&b, 4, state->cluster);

@@ -1,5 +1,14 @@
-/* One round of a sweeper. sweep.h has the rules. */
+/* One round of a sweeper. sweep.h has the rules. A root is what keeps objects alive: a restore point, the newest draft of one, or the
+ * catalog of a tiered partition. An object is doomed when seven sweeps in a row have found no root that leads to it.
+ *
+ * Before each removal, assert_may_remove() checks these invariants:
+ *  1. The round is a sweep. It has read every root that stays, has listed the whole folder, has missed no object, and knows of no hold.
+ *  2. Points and drafts go first. All other objects go only after those, and after the new state is in the bucket.
+ *  3. Points go from the oldest on: no point goes that is newer than one that stays.
+ *  4. The newest point goes only if the backup has been turned off for backup.retention.ms.
+ *  5. Any other object goes only if it is doomed by the counts in that new state. */
 #include "bucket/sweep/sweep.h"
+#include "base/check.h"
 #include "base/text/text.h"
 #include "bucket/sweep/hold.h"
 #include "bucket/sweep/marks.h"
@@ -12,6 +21,20 @@ enum { DOOMED_MAX = 256 << 10 /* the others go with later sweeps */, HOLD_CHECK_
 static struct io *io_of(const struct sweep *s)
 {
     return bucket_io(s->call->bucket);
+}
+
+static void assert_may_remove(const struct sweep *s, const struct object_id *id)
+{
+    const bool is_root = id->kind == OBJECT_POINT || id->kind == OBJECT_DRAFT;
+
+    ASSERT(s->is_due && !s->roots_err && !s->hold[0]);                             /* 1 */
+    ASSERT(s->phase == (is_root ? SWEEP_REMOVING_ROOTS : SWEEP_REMOVING_OBJECTS)); /* 2 */
+    if (id->kind == OBJECT_POINT && s->n_expired < s->points.n)
+        ASSERT(point_ids_compare(id, &s->points.v[s->n_expired]) <= 0); /* 3 */
+    else if (id->kind == OBJECT_POINT)
+        ASSERT(s->is_backup_over); /* 4 */
+    else if (!is_root)
+        ASSERT(candidates_have_doomed(&s->state.candidates, object_key(id))); /* 5 */
 }
 
 bool setting_marks_restore(const struct image_config *c)
@@ -70,7 +93,7 @@ static enum err mark_unconfirmed(struct sweep *s, struct marks *m)
         struct object_id previous;
         enum err err;
 
-        if (s->state.idle_ms >= s->settings.retention_ms ||
+        if (s->is_backup_over ||
             (s->n_expired > 0 && point_ids_compare(id, &s->points.v[s->n_expired - 1]) < 0))
             *vector_add(&s->arena, &s->old_drafts) = *id;
         else if ((err = mark_point(m, id, &previous)) && !object_is_lost(err))
@@ -89,12 +112,12 @@ static enum err mark_roots(struct sweep *s, struct marks *m, const struct image 
         (err = points_list(s->call, &s->arena, &s->points)) || (err = check_listed(s, newest)))
         return err;
     *newest = s->points.n ? s->points.v[s->points.n - 1] : (struct object_id){0};
+    s->is_backup_over = s->state.idle_ms >= s->settings.retention_ms;
     s->n_expired = count_expired_points(&s->points, &s->settings, s->state.idle_ms);
     for (int i = s->n_expired; i < s->points.n; i++)
         if ((err = mark_point(m, &s->points.v[i], &previous)) || (err = check_listed(s, &previous)))
             return err;
-    if (drafts->n > 0 && s->state.idle_ms < s->settings.retention_ms &&
-        point_ids_compare(&drafts->v[drafts->n - 1], newest) > 0)
+    if (drafts->n > 0 && !s->is_backup_over && point_ids_compare(&drafts->v[drafts->n - 1], newest) > 0)
         err = mark_point(m, &drafts->v[--drafts->n], &previous);
     for (int i = 0; i < drafts->unconfirmed.n; i++)
         *vector_add(&s->arena, drafts) = drafts->unconfirmed.v[i];
@@ -178,12 +201,11 @@ static void watch_state(struct sweep *s)
     *s->watch = (struct sweep_watch){s->state.version, io_clock(io_of(s))};
 }
 
-enum err sweep_survey(struct sweep *s, const struct image *image)
+static enum err survey(struct sweep *s, const struct image *image)
 {
     struct sweep_state *state = &s->state;
     enum err err;
 
-    arena_init(&s->arena, s->call->heap, SIZE_MAX);
     if ((err = sweep_read_hold(s->call, s->hold)) || s->hold[0] || (err = read_state(s, image)))
         return err;
     const bool is_watched = state->version && state->version == s->watch->version;
@@ -200,6 +222,21 @@ enum err sweep_survey(struct sweep *s, const struct image *image)
     return s->is_due ? mark_and_list(s, image) : is_new_epoch ? list_objects(s, NULL) : E_OK;
 }
 
+static void begin_round(struct sweep *s)
+{
+    ASSERT(s->phase == SWEEP_NEW);
+    arena_init(&s->arena, s->call->heap, SIZE_MAX);
+}
+
+enum err sweep_survey(struct sweep *s, const struct image *image)
+{
+    begin_round(s);
+    const enum err err = survey(s, image);
+    if (!err)
+        s->phase = SWEEP_SURVEYED;
+    return err;
+}
+
 /* Stops at a hold, which may have been set while this sweeper was paused. */
 static enum err remove_objects(struct sweep *s, const struct object_id *v, int n)
 {
@@ -213,6 +250,7 @@ static enum err remove_objects(struct sweep *s, const struct object_id *v, int n
             if ((err = sweep_read_hold(s->call, s->hold)) || s->hold[0])
                 break;
         }
+        assert_may_remove(s, &v[i]);
         err = bucket_remove(s->call, object_name(&v[i], name));
     }
     return err;
@@ -221,6 +259,7 @@ static enum err remove_objects(struct sweep *s, const struct object_id *v, int n
 /* A point or draft that exists may be continued. So a sweep counts only if those that it has left out are gone. */
 static enum err remove_old_roots(struct sweep *s)
 {
+    s->phase = SWEEP_REMOVING_ROOTS;
     const enum err err = remove_objects(s, s->old_drafts.v, s->old_drafts.n);
 
     return err || s->hold[0] ? err : remove_objects(s, s->points.v, s->n_expired);
@@ -238,6 +277,7 @@ static const char *find_reason_to_hold(struct sweep *s, const struct image *imag
 
 enum err sweep_conclude(struct sweep *s, const struct image *image)
 {
+    ASSERT(s->phase == SWEEP_SURVEYED);
     const char *reason = s->hold[0] ? NULL : find_reason_to_hold(s, image);
     enum err err;
 
@@ -257,6 +297,7 @@ enum err sweep_conclude(struct sweep *s, const struct image *image)
     watch_state(s);
     if (s->roots_err)
         return bucket_fail(s->call, s->roots_err, "%s", s->roots_why);
+    s->phase = SWEEP_REMOVING_OBJECTS;
     return remove_objects(s, s->doomed.v, s->doomed.n);
 }
 
@@ -273,17 +314,20 @@ enum err sweep_preview(struct sweep *s, const struct image *image)
 {
     enum err err;
 
-    arena_init(&s->arena, s->call->heap, SIZE_MAX);
+    begin_round(s);
     if ((err = sweep_read_hold(s->call, s->hold)) || (err = read_state(s, image)))
         return err;
     s->state.n_objects = INT64_MAX; /* for the most exact filter */
-    return mark_and_list(s, image);
+    if (!(err = mark_and_list(s, image)))
+        s->phase = SWEEP_PREVIEWED;
+    return err;
 }
 
 enum err sweep_release(struct sweep *s, const struct image *image)
 {
     struct sweep_state *state = &s->state;
 
+    ASSERT(s->phase == SWEEP_PREVIEWED);
     for (int i = 0; i < state->history.n; i++)
         history_add(&state->accepted, &s->arena, state->history.v[i]);
     state->history.n = state->candidates.n = state->candidates.n_sorted = 0;

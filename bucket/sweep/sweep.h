@@ -11,7 +11,8 @@
  *         3. nothing goes during a hold (hold.h) or a restore. A break in the history (history.h) sets a hold
  *         4. time counts only while a sweeper sees that the state stays the same. So two sweepers are no faster than one
  *         5. no writer may refer to a doomed object again, so a sweeper may pause for any time
- *         6. a name that object_name() hasn't made is never touched */
+ *         6. a name that object_name() hasn't made is never touched
+ * sweep.c asserts what one round can check of these rules. */
 #pragma once
 #include "bucket/sweep/state.h"
 
@@ -23,6 +24,15 @@ struct sweep_watch {
 
 struct sweep_amount {
     int64_t objects, bytes;
+};
+
+/* A round goes through the first four phases in this order, and may end in any of them. */
+enum sweep_phase {
+    SWEEP_NEW,
+    SWEEP_SURVEYED,
+    SWEEP_REMOVING_ROOTS,   /* expired points, and old drafts */
+    SWEEP_REMOVING_OBJECTS, /* the doomed ones; the new state is in the bucket */
+    SWEEP_PREVIEWED         /* for the operator; it follows SWEEP_NEW */
 };
 
 struct sweep {
@@ -44,14 +54,16 @@ struct sweep {
     struct sweep_state state;
 
     /* Only sweep.c uses these. */
+    enum sweep_phase phase;
     struct arena arena;
     struct point_ids old_drafts; /* and expired points without a receipt */
+    bool is_backup_over;         /* it has been turned off for backup.retention.ms */
     bool has_news;               /* for the state */
     VECTOR(struct object_id) doomed;
 };
 
 enum err sweep_survey(struct sweep *s, const struct image *image);
-enum err sweep_conclude(struct sweep *s, const struct image *image);
+enum err sweep_conclude(struct sweep *s, const struct image *image); /* only if the survey has succeeded */
 
 /* For the operator: a whole survey, also during a hold. It needs no watch. */
 enum err sweep_preview(struct sweep *s, const struct image *image);

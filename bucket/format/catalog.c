@@ -4,6 +4,7 @@
  *     summary  ref of a page, lowest offset 8, highest end 8, max timestamp 8, bytes 8, number of runs 4
  *     catalog  topic id 16, partition 4, start 8, end 8, list of summaries, list of runs, list of (epoch 4, start 8),
  *              list of the bytes of the producers' snapshot */
+#include "base/check.h"
 #include "bucket/format/encoding.h"
 #include <sys/param.h>
 
@@ -216,6 +217,7 @@ static enum err trim_page(struct bucket_call *c, struct object_stamp stamp, stru
 enum err tier_catalog_trim(struct bucket_call *c, struct object_stamp stamp, struct arena *a,
                            struct tier_catalog *catalog, int64_t start)
 {
+    const bool had_no_gap = catalog_has_no_gap(catalog);
     int pages = 0, epochs = 0;
     enum err err;
 
@@ -237,6 +239,8 @@ enum err tier_catalog_trim(struct bucket_call *c, struct object_stamp stamp, str
     if (start > catalog->end)
         *catalog = (struct tier_catalog){
             .topic = catalog->topic, .partition = catalog->partition, .start = start, .end = start};
+    /* The sweep removes the packs of the runs that were left out. So none of those may have had an offset from `start` on. */
+    ASSERT(!had_no_gap || catalog_has_no_gap(catalog));
     return E_OK;
 }
 

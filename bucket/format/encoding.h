@@ -7,7 +7,12 @@
  *     list of x  count 4, then each x
  *     document   version 1, codec 1 (0: none, 4: zstd), then its fields in that codec. Readers fetch no header, so it has its own version
  *
- * Both versions are 1. */
+ * Both versions are 1.
+ *
+ * Always: 1. a reader accepts what a writer has written. A point, a catalog, a page and an index pass document_check() first, which runs
+ *            the reader's own decoder. Their fields come from logs, peers and older objects, so a failure is an error and no assertion
+ *         2. an object's name leads back to its id. Otherwise no list would show a point, and the sweep would remove its objects
+ *         3. the kind in a name says what the object is. The sweep judges an object by that kind, without reading it */
 #pragma once
 #include "bucket/format/catalog.h"
 

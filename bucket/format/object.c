@@ -2,6 +2,7 @@
  *
  *     packs/5f/01000001a6…                                  5f ends the random part; likewise all kinds but points
  *     points/0000000042-2027-01-01T17-24-05Z-05000001a6…    the point's number, and its time in UTC */
+#include "base/check.h"
 #include "base/compression/codec.h"
 #include "base/text/calendar.h"
 #include "base/text/text.h"
@@ -58,6 +59,7 @@ const char *object_folder(enum object_kind kind)
     static const char *const FOLDERS[] = {"none/",      "packs/",  "pages/",  "catalogs/",
                                           "snapshots/", "points/", "drafts/", "receipts/"};
 
+    ASSERT(kind <= OBJECT_RECEIPT);
     return FOLDERS[kind];
 }
 

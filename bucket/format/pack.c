@@ -4,7 +4,14 @@
  *     index    a document: topic id 16, partition 4, first offset 8, list of blocks, list of aborted
  *     block    end offset 8, max timestamp 8, length 4, XXH3 8. It begins where the one before ends, in offsets and in bytes
  *     aborted  producer id 8, first 8, last 8, stable 8
- *     run      first 8, end 8, max timestamp 8, bytes 4, series 8, ref of the index */
+ *     run      first 8, end 8, max timestamp 8, bytes 4, series 8, ref of the index
+ *
+ * A writer's invariants, which assert_writer() checks:
+ *  1. At most one run is open. Batches go only into an open run, and a pack is uploaded only without one.
+ *  2. A run's batches lie directly behind the index of the run before, and directly before its own index. Readers rely on that: a run
+ *     has no position of its batches, only their size.
+ * The batches come from a disk or a bucket. So offsets that are out of order are no bug, but an error of pack_upload(). */
+#include "base/check.h"
 #include "bucket/format/encoding.h"
 #include "proto/batch.h"
 #include <sys/param.h>
@@ -193,10 +200,20 @@ struct pack_writer {
     struct bytes content;
     struct runs ended; /* without the pack's id */
     bool invalid;      /* no reader would take one of them */
-    struct run run;    /* the open one */
+    bool has_open_run;
+    struct run run; /* the open one */
     struct run_index index;
     bool disordered; /* its batches */
 };
+
+static void assert_writer(const struct pack_writer *w, bool has_open_run)
+{
+    const struct object_ref *before = w->ended.n > 0 ? &w->ended.v[w->ended.n - 1].index : NULL;
+    const uint32_t run_at = before ? before->at + before->len : OBJECT_HEADER_BYTES;
+
+    ASSERT(w->has_open_run == has_open_run && (has_open_run || w->run.bytes == 0));   /* 1 */
+    ASSERT(w->content.len == 0 || (uint32_t)w->content.len == run_at + w->run.bytes); /* 2 */
+}
 
 struct pack_writer *pack_writer_new(struct heap *heap)
 {
@@ -231,8 +248,10 @@ size_t pack_size(const struct pack_writer *w)
 void pack_begin_run(struct pack_writer *w, struct uuid topic, int32_t partition, uint64_t series,
                     int64_t first)
 {
+    assert_writer(w, false);
     if (w->content.len == 0)
         encode_header(&w->content, OBJECT_PACK);
+    w->has_open_run = true;
     w->run = (struct run){.first = first, .end = first, .max_timestamp = -1, .series = series};
     w->index.topic = topic;
     w->index.partition = partition;
@@ -263,6 +282,7 @@ void pack_add_batches(struct pack_writer *w, struct slice batches)
 {
     struct batch_view batch;
 
+    assert_writer(w, true);
     while (!batch_next(&batches, &batch))
         add_batch(w, &batch);
     w->disordered |= batches.len > 0;
@@ -273,6 +293,7 @@ void pack_add_aborted(struct pack_writer *w, const struct aborted *a)
 {
     int at = w->index.aborted.n;
 
+    assert_writer(w, true);
     for (; at > 0 && w->index.aborted.v[at - 1].last >= a->last; at--)
         if (w->index.aborted.v[at - 1].producer_id == a->producer_id &&
             w->index.aborted.v[at - 1].first == a->first)
@@ -311,6 +332,7 @@ void pack_end_run(struct pack_writer *w, int64_t end)
     struct object_ref *ref = &w->run.index;
     struct bytes fields = {.heap = w->heap};
 
+    assert_writer(w, true);
     w->invalid |= w->disordered || end < w->run.end;
     w->run.end = end;
     ref->at = (uint32_t)w->content.len;
@@ -323,12 +345,15 @@ void pack_end_run(struct pack_writer *w, int64_t end)
     ref->checksum = xxh3_64(slice_of(w->content.p + ref->at, ref->len));
     *vector_add(w->heap, &w->ended) = w->run;
     w->run = (struct run){0};
+    w->has_open_run = false;
 }
 
 void pack_abandon_run(struct pack_writer *w)
 {
+    assert_writer(w, true);
     w->content.len -= w->run.bytes;
     w->run = (struct run){0};
+    w->has_open_run = false;
 }
 
 enum err pack_upload(struct bucket_call *c, struct pack_writer *w, struct object_stamp stamp, struct arena *a,
@@ -338,6 +363,7 @@ enum err pack_upload(struct bucket_call *c, struct pack_writer *w, struct object
     char name[BUCKET_NAME_MAX];
     enum err err = E_OK;
 
+    assert_writer(w, false);
     if (w->invalid || w->content.len > OBJECT_BYTES_MAX)
         err = bucket_fail(c, E_INVALID_REQUEST, "records weren't uploaded, because %s",
                           w->invalid ? "their offsets are out of order" : "a batch is too large");

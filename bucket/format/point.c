@@ -7,6 +7,7 @@
  *
  * Only the name of a receipt matters. Its document is empty. */
 #include "bucket/format/point.h"
+#include "base/check.h"
 #include "bucket/format/encoding.h"
 #include "proto/order.h"
 #include <stdlib.h>
@@ -98,6 +99,17 @@ static void decode_point(struct decoder *d, void *out)
         x->pages.v[i] = decode_page_summary(d);
 }
 
+/* Invariants 2 and 3 of encoding.h. No name has a time before 1970. */
+static void assert_listable(const struct object_id *id)
+{
+    char name[BUCKET_NAME_MAX];
+    struct object_id listed;
+
+    ASSERT(id->kind == OBJECT_POINT || id->kind == OBJECT_DRAFT);
+    ASSERT(id->stamp.ms < 0 ||
+           (object_name_parse(object_name(id, name), &listed) && object_id_eq(id, &listed)));
+}
+
 static enum err write_once(struct bucket_call *c, const struct restore_point *point)
 {
     struct bytes b = {.heap = c->heap};
@@ -134,6 +146,7 @@ enum err point_write(struct bucket_call *c, const struct restore_point *point, i
     char name[BUCKET_NAME_MAX];
     enum err err;
 
+    assert_listable(&point->id);
     if ((err = check_deadline(c, deadline)) || (err = write_once(c, point)) ||
         (err = check_deadline(c, deadline)))
         return err;

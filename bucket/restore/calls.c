@@ -185,6 +185,8 @@ const struct RestoreMetadataResponse *restore_ask_controller(struct restore *r,
 {
     const struct RestoreMetadataResponse *out;
 
+    ASSERT(r->phase > PHASE_PLANNED ||
+           (in.action == RESTORE_DESCRIBE && in.stage == RESTORE_NOT_BEGUN)); /* invariant 4 */
     in.point = r->label;
     if (r->o.topic)
         in.stage = RESTORE_NOT_BEGUN;

@@ -1,5 +1,17 @@
-/* What the files of a restore share. A function that returns false or NULL has set r->err, and the first error stays. */
+/* What the files of a restore share. A function that returns false or NULL has set r->err, and the first error stays.
+ *
+ * A restore's invariants. enter_phase() in restore.c checks the first three, and the others are asserted where they apply:
+ *  1. The phases follow each other in the order of enum restore_phase. No step begins after an error.
+ *  2. Between two steps, no record waits to be sent.
+ *  3. Topics are opened to clients only when each planned partition is complete. That is, its leader has reported all records on all
+ *     replicas in the ISR, for the topic's present id. Or the topic no longer belongs to this restore, and isn't opened.
+ *  4. While it plans, a restore asks the controller for no change.
+ *  5. A leader gets only batches of the point, and in _schemas the record that follows them. No batch has a live producer's id.
+ *  6. The controller gets a tiered partition only when its catalog, and so all its objects, are in the cluster's folder.
+ *  7. The only topic that a restore deletes is _schemas. The folder with the point is only read (bucket_call.only_reads).
+ * What a broker or the bucket says is never asserted: the stage, and the states of topics, may change at any time. */
 #pragma once
+#include "base/check.h"
 #include "base/text/text.h"
 #include "bucket/restore/restore.h"
 #include "config/topic_config.h"
@@ -42,6 +54,7 @@ struct restored_topic {
     struct restored_partition *partitions;
     enum topic_state state;
     bool is_tiered;
+    bool is_planned; /* its partitions are in restore.partitions */
 };
 
 /* The committed offset of a consumer group, or the start offset of a share group. */
@@ -54,6 +67,9 @@ struct saved_offset {
     int64_t at;     /* of its record */
 };
 
+/* How far this process has come. The cluster's stage is another matter: a restore that continues has nothing to create. */
+enum restore_phase { PHASE_PLANNING, PHASE_PLANNED, PHASE_CREATING, PHASE_FILLING, PHASE_OPENING };
+
 struct restore {
     struct restore_options o;
     struct heap *heap;
@@ -61,6 +77,7 @@ struct restore {
     struct codec_cache *codecs;
     struct arena arena;
     struct arena scratch; /* requests and responses; each step may reset it */
+    enum restore_phase phase;
     enum err err;
     const char *why;
     struct restore_plan plan;

@@ -234,6 +234,9 @@ void restore_queue_from_start(struct restore *r, struct restored_partition *p, c
 
 static void queue_batch(struct download *d, struct restored_partition *p, struct batch_view *batch)
 {
+    /* Invariant 5. */
+    ASSERT(batch->last_offset < p->saved.end || batch->p == p->last_batch.p);
+    ASSERT(batch->producer_id < 0 || batch->producer_id & RESTORED_PRODUCER);
     if (p->is_behind || batch->last_offset < p->queued_end || !fill_gap(d->restore, p, batch->base_offset))
         return;
     if (batch->base_offset < p->saved.start)

@@ -8,7 +8,11 @@ struct restore *restore_new(const struct restore_options *options)
     struct heap *heap = io_heap(options->io);
     struct restore *r = heap_alloc(heap, sizeof(*r));
 
-    *r = (struct restore){.o = *options, .heap = heap, .source.heap = heap, .why = "", .label = SLICE("")};
+    *r = (struct restore){.o = *options,
+                          .heap = heap,
+                          .source = {.heap = heap, .only_reads = true},
+                          .why = "",
+                          .label = SLICE("")};
     if (!r->o.new_name)
         r->o.new_name = r->o.topic;
     arena_init(&r->arena, heap, SIZE_MAX);
@@ -37,6 +41,18 @@ void restore_drop(struct restore *r)
 const char *restore_why(const struct restore *r)
 {
     return r->why;
+}
+
+/* Call it before each step. It asserts the invariants 1 to 3 of internal.h. */
+static void enter_phase(struct restore *r, enum restore_phase phase)
+{
+    ASSERT(!r->err && phase >= r->phase);
+    ASSERT(phase != PHASE_OPENING || r->phase == PHASE_FILLING);
+    for (int i = 0; i < r->partitions.n; i++) {
+        ASSERT(r->partitions.v[i]->queue.len == 0);
+        ASSERT(phase != PHASE_OPENING || r->partitions.v[i]->is_complete);
+    }
+    r->phase = phase;
 }
 
 /* ---- the cluster ---- */
@@ -206,6 +222,8 @@ enum err restore_make_plan(struct restore *r, struct bucket *source, const struc
     if (!r->plan.is_finished && restore_plan_features(r) && restore_plan_topics(r) &&
         (r->o.topic || restore_plan_settings(r)) && r->stage <= RESTORE_CREATING)
         restore_plan_groups(r);
+    if (!r->err)
+        enter_phase(r, PHASE_PLANNED);
     return r->err;
 }
 
@@ -221,18 +239,27 @@ enum err restore_run(struct restore *r)
     /* Offsets come before records: a consumer that starts meanwhile then finds them, and waits.
      * ACLs and quotas come last, because they may also limit the user who restores. */
     static const struct {
-        enum restore_stage stage;
+        enum restore_phase phase;
         bool (*run)(struct restore *r);
-    } steps[] = {{RESTORE_CREATING, restore_apply_settings}, {RESTORE_CREATING, restore_create_topics},
-                 {RESTORE_CREATING, restore_commit_offsets}, {RESTORE_FILLING, restore_mark_damaged_topics},
-                 {RESTORE_FILLING, restore_fill_partitions}, {RESTORE_FILLING, restore_apply_access},
-                 {RESTORE_FILLING, restore_open_topics}};
+    } steps[] = {{PHASE_CREATING, restore_apply_settings}, {PHASE_CREATING, restore_create_topics},
+                 {PHASE_CREATING, restore_commit_offsets}, {PHASE_FILLING, restore_mark_damaged_topics},
+                 {PHASE_FILLING, restore_fill_partitions}, {PHASE_FILLING, restore_apply_access},
+                 {PHASE_OPENING, restore_open_topics}};
 
+    ASSERT(r->phase == PHASE_PLANNED);
     if (!restore_check_begun_logs(r))
         return r->err;
     for (size_t i = 0; i < sizeof(steps) / sizeof(*steps); i++) {
+        const enum restore_stage stage =
+            steps[i].phase == PHASE_CREATING ? RESTORE_CREATING : RESTORE_FILLING;
+
+        enter_phase(r, steps[i].phase);
         r->stalled_since = 0;
-        if (!raise_stage(r, steps[i].stage) || (r->stage <= steps[i].stage && !steps[i].run(r)))
+        if (!raise_stage(r, stage))
+            return r->err;
+        if (r->stage == RESTORE_FINISHED) /* by another tool */
+            break;
+        if (r->stage <= stage && !steps[i].run(r))
             return r->err;
     }
     raise_stage(r, RESTORE_FINISHED);

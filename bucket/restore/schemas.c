@@ -121,6 +121,7 @@ bool restore_remove_empty_registry(struct restore *r, const struct restored_topi
         .stage = RESTORE_CREATING, .action = RESTORE_CLOSE, .topics = {&topic, 1}};
     struct DeleteTopicsRequest_DeleteTopicState doomed = {.topic_id = topic.topic_id};
 
+    ASSERT(slice_is(topic.name, REGISTRY_TOPIC)); /* invariant 7 */
     if (restore_ask_controller(r, in) && has_no_records(r, t, true))
         return restore_ask(r, API_DeleteTopics,
                            &(struct DeleteTopicsRequest){.topics = {&doomed, 1}, .timeout_ms = TIMEOUT_MS},

@@ -254,8 +254,10 @@ static void send_tiers(struct restore *r, const struct lane *lanes, int n)
 
     arena_reset(&r->scratch);
     PROTO_ARRAY_NEW(&r->scratch, AlterTierRequest_Change, in.changes, n);
-    for (int i = 0; i < n; i++)
+    for (int i = 0; i < n; i++) {
+        ASSERT(!r->err && lanes[i].change.catalog.len == OBJECT_REF_BYTES); /* invariant 6 */
         in.changes.v[i] = lanes[i].change;
+    }
     out = restore_ask(r, API_AlterTier, &in, E_OK);
     for (int i = 0; out && i < at_most(n, out->results.n); i++) {
         const enum err err = err_of_wire(out->results.v[i]);

@@ -13,6 +13,7 @@ static void note_topic_state(struct restore *r, struct restored_topic *t,
                              const struct RestoreMetadataResponse_Topic *now)
 {
     const bool is_ours = slice_eq(now->point, r->label) && now->leaders.n >= t->wanted.num_partitions;
+    const bool was_ours = t->state == TOPIC_RESTORING && uuid_eq(t->wanted.topic_id, now->topic_id);
 
     t->state = uuid_is_zero(now->topic_id) ? TOPIC_MISSING : is_ours ? TOPIC_RESTORING : TOPIC_OTHER;
     t->wanted.topic_id = now->topic_id;
@@ -21,8 +22,11 @@ static void note_topic_state(struct restore *r, struct restored_topic *t,
     if (is_ours && now->is_damaged && !r->o.skips_damaged)
         restore_fail(r, E_INVALID_REQUEST,
                      "This restore has skipped lost records, so it continues only with --skip-damaged.");
-    for (int i = 0; i < t->wanted.num_partitions; i++)
+    for (int i = 0; i < t->wanted.num_partitions; i++) {
         t->partitions[i].leader = i < now->leaders.n ? now->leaders.v[i] : -1;
+        if (is_ours && !was_ours) /* it may have been deleted, and created again by another tool */
+            t->partitions[i].is_complete = false;
+    }
 }
 
 /* Returns how many topics one request takes. */
@@ -53,8 +57,12 @@ static bool send_topics(struct restore *r, enum restore_action action, enum rest
         arena_reset(&r->scratch);
         n = count_portion(r, from, action);
         PROTO_ARRAY_NEW(&r->scratch, RestoreMetadataRequest_Topic, in.topics, n);
-        for (int i = 0; i < n; i++)
+        for (int i = 0; i < n; i++) {
             in.topics.v[i] = r->topics.v[from + i]->wanted;
+            /* The controller changes a topic by its id. One that isn't in our plan may be half filled by `weir restore --topic`. */
+            if (!r->topics.v[from + i]->is_planned)
+                in.topics.v[i].topic_id = (struct uuid){0};
+        }
         if (!(out = restore_ask_controller(r, in)))
             return false;
         for (int i = 0; i < n; i++)
@@ -316,6 +324,7 @@ static void add_topic(struct planner *p, const struct image_topic *saved)
 
 static void add_partitions(struct restore *r, struct restored_topic *t)
 {
+    t->is_planned = true;
     for (int32_t i = 0; i < t->wanted.num_partitions; i++) {
         const int32_t epoch =
             at_most(image_partition(t->saved, i)->leader_epoch + RESTORE_LOST_EPOCHS, PARTITION_EPOCH_MAX);

@@ -1,4 +1,5 @@
 /* What both kinds of bucket have in common: names, cancellation, counts, and the check. */
+#include "base/check.h"
 #include "base/compression/codec.h"
 #include "base/text/text.h"
 #include "bucket/store/internal.h"
@@ -112,6 +113,12 @@ static enum err begin_call(struct bucket_call *c, const char *name)
     return bucket_name_is_valid(name) ? bucket_wait(c, 0) : bucket_fail(c, E_IO, "the name is invalid");
 }
 
+static enum err begin_change(struct bucket_call *c, const char *name)
+{
+    ASSERT(!c->only_reads);
+    return begin_call(c, name);
+}
+
 /* Completes the message of a call, and notes whether the bucket works. */
 static enum err end_call(struct bucket_call *c, enum bucket_direction direction, const char *verb,
                          const char *name, enum err err)
@@ -139,7 +146,7 @@ static enum err end_call(struct bucket_call *c, enum bucket_direction direction,
 
 enum err bucket_put(struct bucket_call *c, const char *name, struct slice content)
 {
-    const enum err err = begin_call(c, name) ?: c->bucket->kind->put(c, name, content);
+    const enum err err = begin_change(c, name) ?: c->bucket->kind->put(c, name, content);
 
     if (!err)
         c->bucket->bytes_written += content.len;
@@ -163,7 +170,7 @@ enum err bucket_get(struct bucket_call *c, const char *name, int64_t at, size_t 
 
 enum err bucket_remove(struct bucket_call *c, const char *name)
 {
-    const enum err err = begin_call(c, name) ?: c->bucket->kind->remove(c, name);
+    const enum err err = begin_change(c, name) ?: c->bucket->kind->remove(c, name);
 
     return end_call(c, BUCKET_WRITING, "remove", name, err == E_NOENT ? E_OK : err);
 }
@@ -193,7 +200,7 @@ static enum err copy_through_memory(struct bucket_call *c, struct bucket *from, 
 enum err bucket_copy(struct bucket_call *c, struct bucket *from, const char *name)
 {
     const struct bucket_kind *kind = c->bucket->kind;
-    enum err err = begin_call(c, name);
+    enum err err = begin_change(c, name);
 
     if (!err)
         err = kind->copy && from->kind == kind ? kind->copy(c, from, name) : E_ACCESS;

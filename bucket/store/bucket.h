@@ -21,6 +21,7 @@ struct bucket_call {
     const atomic_bool *canceled; /* may be NULL */
     char why[BUCKET_WHY_MAX];    /* after an error: a sentence for the operator, without secrets */
     bool never_repeats;          /* so after a success, no copy of the request is still on its way */
+    bool only_reads;             /* a put, a copy or a removal with this call is a bug */
 };
 /* Sets c->why, and returns `err`. */
 enum err bucket_fail(struct bucket_call *c, enum err err, const char *format, ...)

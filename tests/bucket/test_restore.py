@@ -18,6 +18,7 @@ from harness.process import Process
 from harness.wait import LIMIT, until
 from real import messages
 from schemas.connections import Client as Registry
+from tools.support import on_terminal
 
 QUICK = ["backup.interval.ms=200", "remote.log.manager.task.interval.ms=100", "log.retention.check.interval.ms=100",
          "log.cleaner.backoff.ms=100", "group.initial.rebalance.delay.ms=0", "auto.create.topics.enable=false",
@@ -296,6 +297,26 @@ def test_a_restore_continues_no_log_that_others_have_written_to(tmp_path, start_
         assert f"Others have written to {name}-0" in refusal and "same command" not in refusal
         cluster.weir(f"configs --alter --topic {name} --delete-config restore.point")
         assert numbers(cluster, name) == [1, 2] + [-1] * count
+
+
+def test_a_restore_opens_no_topic_that_another_tool_still_fills(start_cluster, bucket):
+    """The restore of a cluster continues without a deleted topic. After its plan, `weir restore --topic` begins to bring that topic back."""
+    def create(name, stage):
+        topic = dict(Name=name, NumPartitions=1, ReplicationFactor=1)
+        assert not messages.errors(call(new.nodes[0], "RestoreMetadata", Point=point.encode(), Stage=stage, Action=1, Topics=[topic]))
+
+    old, new = start_cluster(*QUICK, *ALONE, nodes=1), start_cluster(*QUICK, *ALONE, nodes=1)
+    for topic in ("kept", "deleted"):
+        clients.create_topic(old, topic)
+        write(old, topic, range(3))
+    await_point(bucket, old)
+    point = sorted(name for name in bucket.objects() if name.startswith(f"{old.id}/points/"))[-2]
+    create(b"kept", stage=2)
+    on_terminal(new, "restore", before_agreeing=lambda: create(b"deleted", stage=0))
+    assert numbers(new, "kept") == [0, 1, 2]
+    assert "restore.point=" in new.weir("configs --describe --topic deleted").stdout
+    new.weir("restore --yes --topic deleted")
+    assert numbers(new, "deleted") == [0, 1, 2]
 
 
 def test_a_restore_does_no_harm_by_surprise(start_cluster, bucket):

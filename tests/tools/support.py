@@ -43,8 +43,9 @@ def in_background(node, command, *words):
     return Process(node.dir.parent / command.split()[0], line, only_stdout=True).start()
 
 
-def on_terminal(brokers, command, *words, columns=80, typed="", code=0, meanwhile=None):
-    """Runs a command on a terminal of that width, on which the user has typed something. Returns what the terminal shows."""
+def on_terminal(brokers, command, *words, columns=80, typed="", code=0, meanwhile=None, before_agreeing=None):
+    """Runs a command on a terminal of that width, on which the user has typed something. Returns what the terminal shows.
+    If the command asks for confirmation, the user calls before_agreeing() and then agrees."""
     ours, theirs = pty.openpty()
     fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("HHHH", 24, columns, 0, 0))
     os.write(ours, typed.encode())
@@ -59,5 +60,8 @@ def on_terminal(brokers, command, *words, columns=80, typed="", code=0, meanwhil
         with suppress(OSError):  # EIO: the command has closed the terminal
             while more := terminal.read(65536):
                 shown += more
+                if before_agreeing and shown.endswith(b"[y/N] "):
+                    before_agreeing()
+                    os.write(ours, b"y\n")
     assert process.wait(LIMIT) == code, shown.decode()
     return shown.decode().replace("\r\n", "\n")

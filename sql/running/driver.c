@@ -1,5 +1,6 @@
 /* Takes rows from a merge to a flow. */
 #include "sql/running/driver.h"
+#include "base/check.h"
 
 enum { STEP_MS = 20, CLOCK_RECORDS = 32, REFRESH_MS = 2000, FINISH_MS = 2000 };
 
@@ -68,6 +69,8 @@ static enum sql_read process_record(struct sql_driver *d, struct sql_error *e)
 
     if (read != SQL_READ_RECORD)
         return read;
+    ASSERT(!d->flow_has_failed); /* flow.h: it must be dropped then */
+    d->needs_flush = true;
     d->counts.read++;
     if (d->current->misfit)
         sql_driver_add_problem(d, SQL_PROBLEM_DECODING, d->current->misfit);
@@ -107,8 +110,9 @@ enum sql_read sql_driver_step(struct sql_driver *d, struct sql_error *e)
 
 bool sql_driver_flush(struct sql_driver *d, struct sql_error *e)
 {
-    const bool ok = sql_flow_flush(d->flow, e);
-
+    ASSERT(!d->flow_has_failed);
+    d->flow_has_failed = !sql_flow_flush(d->flow, e);
+    d->needs_flush = false;
     arena_reset(&d->plan->context->scratch);
-    return ok;
+    return !d->flow_has_failed;
 }

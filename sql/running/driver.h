@@ -25,6 +25,7 @@ struct sql_driver {
     struct sql_counts counts;
     int64_t refresh_due_ms;
     int64_t finish_due_ms; /* 0: it has seen no interruption */
+    bool needs_flush;      /* a record has come since the last sql_driver_flush() */
     bool flow_has_failed;  /* then even a retriable error is final */
 };
 

@@ -1,5 +1,6 @@
 /* Each input has one reader, whose records wait in a queue for each partition. Only the first of a queue is decoded. */
 #include "sql/running/merge.h"
+#include "base/check.h"
 #include "base/compression/codec.h"
 
 /* A pause discards what was fetched ahead, so a queue should hold a producer's largest batch. */
@@ -318,6 +319,14 @@ static enum sql_read fill_queues(struct sql_merge *m, struct sql_error *e)
     return m->ready.n > 0 ? SQL_READ_RECORD : SQL_READ_CAUGHT_UP;
 }
 
+/* No earlier row can still arrive: each partition with unread records has its first one in `ready`. */
+static void assert_none_is_awaited(const struct sql_merge *m)
+{
+    ASSERT(!m->returned && !m->undecoded);
+    for (int i = 0; i < m->n_inputs; i++)
+        ASSERT(m->inputs[i].n_awaited == 0);
+}
+
 enum sql_read sql_merge_next(struct sql_merge *m, const struct sql_merged **out, struct sql_error *e)
 {
     enum sql_read read;
@@ -333,6 +342,7 @@ enum sql_read sql_merge_next(struct sql_merge *m, const struct sql_merged **out,
         const struct sql_record *record = &p->first->record;
 
         if (record->offset < p->end) {
+            assert_none_is_awaited(m);
             p->position = (struct sql_position){record->offset + 1, record->offset, sql_record_hash(record)};
             m->ready.n--;
             m->returned = p;

@@ -7,6 +7,7 @@
  *
  * The file has the table `state`, and the table `checkpoint` with the offset of the last checkpoint that it contains. */
 #include "sql/running/store.h"
+#include "base/check.h"
 #include "base/compression/codec.h"
 #include "base/text/text.h"
 #include "sql/common/state_dir.h"
@@ -55,6 +56,13 @@ static bool fail_old_state(const struct sql_store *s, struct sql_error *e)
     return sql_store_fail_for_good(s, e,
                                    "weir 0.2.0 has written this query's state, and this version can't "
                                    "continue it. Keep running it with 0.2.0, or write to another topic");
+}
+
+/* A row that changed at another time would miss the topic, and a commit after a failed one might write a checkpoint without its rows. */
+static void assert_open(const struct sql_store *s)
+{
+    ASSERT(s->state == SQL_STORE_OPEN);
+    ASSERT(s->db && s->writer && s->was_owner); /* invariant 4 of store.h */
 }
 
 /* ---- the topic ---- */
@@ -244,8 +252,11 @@ static bool commit_file(struct sql_store *s, int64_t checkpoint_offset, struct s
 
     snprintf(sql, sizeof(sql), "UPDATE checkpoint SET offset = %" PRId64 "; COMMIT; BEGIN",
              checkpoint_offset);
+    if (!execute(s, sql, e))
+        return false;
     s->has_changes = false;
-    return execute(s, sql, e);
+    s->state = SQL_STORE_OPEN;
+    return true;
 }
 
 bool sql_store_get(struct sql_store *s, struct arena *a, const char *key, const char **value,
@@ -253,6 +264,7 @@ bool sql_store_get(struct sql_store *s, struct arena *a, const char *key, const 
 {
     sqlite3_stmt *select;
 
+    assert_open(s);
     if (!prepare(s, "SELECT value FROM state WHERE key = ?", &select, e))
         return false;
     bind_bytes(select, 1, SLICE(key));
@@ -264,6 +276,8 @@ bool sql_store_put(struct sql_store *s, const char *key, const char *value, stru
 {
     sqlite3_stmt *replace;
 
+    assert_open(s);
+    ASSERT(key[0] == '#');
     if (!prepare(s, "INSERT INTO state VALUES (?1, ?2) ON CONFLICT DO UPDATE SET value = ?2", &replace, e))
         return false;
     bind_bytes(replace, 1, SLICE(key));
@@ -284,6 +298,8 @@ bool sql_store_commit(struct sql_store *s, struct sql_error *e)
     const struct checkpoint checkpoint = format_checkpoint(s->checksum);
     int64_t offset;
 
+    assert_open(s);
+    s->state = SQL_STORE_IN_DOUBT;
     if (s->has_failed)
         *e = s->failure;
     return !s->has_failed && commit_with_record(s, CHECKPOINT_KEY, checkpoint.text, &offset, e) &&
@@ -493,6 +509,8 @@ bool sql_store_open(struct sql_store *s, struct sql_error *e)
 {
     struct restore r = {.store = s};
 
+    ASSERT(s->state == SQL_STORE_CLOSED);
+    s->state = SQL_STORE_IN_DOUBT;
     if ((s->directory && !choose_path(&r, e)) || !become_owner(s, &r.owner_offset, e) ||
         !sql_cluster_find_offsets(s->cluster, s->topic, 1, SQL_LOG_START, &r.log_start, e))
         return false;
@@ -503,6 +521,7 @@ bool sql_store_open(struct sql_store *s, struct sql_error *e)
         return false;
     if ((!r.agrees || r.checkpoint_offset < 0) && !rebuild_file(&r, e))
         return false;
+    ASSERT(r.agrees); /* invariant 3 */
     return execute(s, track_changes, e) && commit_file(s, r.checkpoint_offset, e);
 }
 
@@ -512,4 +531,5 @@ void sql_store_close(struct sql_store *s)
     sql_writer_close(s->writer);
     s->writer = NULL;
     s->has_failed = false;
+    s->state = SQL_STORE_CLOSED;
 }

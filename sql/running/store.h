@@ -43,6 +43,11 @@ struct sql_store {
     bool was_owner, has_successor; /* these outlast a close */
 
     /* ---- store.c's own ---- */
+    enum {
+        SQL_STORE_CLOSED,
+        SQL_STORE_OPEN,
+        SQL_STORE_IN_DOUBT /* while it opens or commits, and if that fails */
+    } state;
     uint64_t checksum;
     bool has_changes;
     bool has_failed; /* to send a change; the next commit says so */

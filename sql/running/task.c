@@ -4,8 +4,18 @@
  *   #current      the definition of its last run, if it has ever changed
  *   #layout       the plan's state_layout
  *   #partitions   how many the topic of the results had at first. A table keeps to these, so that no key moves
- *   #counts       struct sql_counts, in decimal, with blanks between the numbers */
+ *   #counts       struct sql_counts, in decimal, with blanks between the numbers
+ *
+ * Each record counts exactly once because one transaction has its results, its changes of the state, and its position. So before each
+ * commit of a running query, assert_may_commit() checks these invariants:
+ *  1. Nothing has failed since the start. A failure may leave a record half processed, so the task must be stopped.
+ *  2. No record is in the flow, and the flow has written all its cached state to the store since the last record.
+ *  3. The store has the position behind the last processed record of each partition.
+ *  4. The writer has all lines of the processing log.
+ * And afterwards:
+ *  5. A step that reports SQL_STEP_IDLE leaves nothing uncommitted. sql_task_publish() relies on that. */
 #include "sql/running/task.h"
+#include "base/check.h"
 #include "base/text/text.h"
 #include "sql/running/positions.h"
 #include "sql/running/processing_log.h"
@@ -36,6 +46,7 @@ enum {
 struct run {
     struct sql_driver driver;
     struct sql_store *store;
+    bool is_sound; /* it has started, and nothing has failed since */
     struct arena arena;
     struct sql_context context;
     struct sql_sink sink;
@@ -374,6 +385,8 @@ static struct run *new_run(struct sql_task *t)
 bool sql_task_start(struct sql_task *t, struct sql_error *e)
 {
     const struct sql_definition *d = t->definition, *first;
+
+    ASSERT(!t->run);
     struct run *run = t->run = new_run(t);
 
     if (!(run->driver.plan = sql_definition_plan(d, &run->context, e)) ||
@@ -389,6 +402,7 @@ bool sql_task_start(struct sql_task *t, struct sql_error *e)
         !settle_definition(t, &first, e) || !settle_partitions(t, e) || !commit_rows(t, e) ||
         !open_inputs(t, first, e))
         return false;
+    run->is_sound = true;
     note_progress(t);
     run->watched_ms = run->stepped_ms = now_ms(t);
     run->commit_due_ms = now_ms(t) + SQL_TASK_PACE_MS;
@@ -507,7 +521,35 @@ static bool confirm_topic_ids(struct sql_task *t, struct sql_error *e)
     return true;
 }
 
-/* Every result has moved a position or the flow's time. So a store without changes has no results to commit either. */
+static void assert_may_commit(struct sql_task *t)
+{
+    const struct run *run = t->run;
+
+    ASSERT(run->is_sound && !run->driver.flow_has_failed);    /* 1 */
+    ASSERT(!run->driver.current && !run->driver.needs_flush); /* 2 */
+    for (int i = 0; i < t->definition->inputs.n; i++) {       /* 3 */
+        const struct sql_positions current = sql_merge_positions(run->driver.merge, &t->scratch, i);
+
+        ASSERT(current.n == run->saved[i].n);
+        for (int k = 0; k < current.n; k++)
+            ASSERT(current.v[k].next_offset == run->saved[i].v[k].next_offset);
+    }
+    ASSERT(run->log.lines.len == 0); /* 4 */
+}
+
+static bool commit_transaction(struct sql_task *t, struct sql_error *e)
+{
+    assert_may_commit(t);
+    return sql_store_commit(&t->store, e);
+}
+
+/* A result or a line of the log comes with a change of the store, unless a broker has sent the same offset twice. */
+static bool has_uncommitted_work(const struct sql_task *t)
+{
+    return sql_store_has_changes(&t->store) || t->run->driver.counts.written != t->report.counts.written ||
+           t->run->log.lines.len > 0;
+}
+
 static bool commit(struct sql_task *t, struct sql_error *e)
 {
     struct run *run = t->run;
@@ -515,14 +557,14 @@ static bool commit(struct sql_task *t, struct sql_error *e)
 
     if (!check_inputs_after_pause(t, e) || !sql_driver_flush(&run->driver, e) || !save_positions(t, e))
         return false;
-    if (sql_store_has_changes(&t->store)) {
+    if (has_uncommitted_work(t)) {
         if (!confirm_topic_ids(t, e) || !sql_processing_log_send(&run->log, t->store.writer, e) ||
             !sql_store_put(&t->store, COUNTS_KEY,
                            arena_printf(&t->scratch,
                                         "%" PRId64 " %" PRId64 " %" PRId64 " %" PRId64 " %" PRId64, c->read,
                                         c->written, c->skipped, c->failed, c->late),
                            e) ||
-            !sql_store_commit(&t->store, e))
+            !commit_transaction(t, e))
             return false;
         note_progress(t);
     } else if (now_ms(t) < run->owner_due_ms) {
@@ -534,18 +576,27 @@ static bool commit(struct sql_task *t, struct sql_error *e)
     return true;
 }
 
+static enum sql_step end_step(struct sql_task *t, enum sql_step step)
+{
+    ASSERT(step != SQL_STEP_IDLE || !has_uncommitted_work(t)); /* 5 */
+    t->run->is_sound = step != SQL_STEP_FAILED;
+    return step;
+}
+
 enum sql_step sql_task_step(struct sql_task *t, struct sql_error *e)
 {
     struct run *run = t->run;
+
+    ASSERT(run->is_sound);
     const enum sql_read read = sql_driver_step(&run->driver, e);
 
     arena_reset(&t->scratch);
     run->stepped_ms = now_ms(t);
     if (read == SQL_READ_FAILED)
-        return SQL_STEP_FAILED;
+        return end_step(t, SQL_STEP_FAILED);
     if (read == SQL_READ_CAUGHT_UP || now_ms(t) >= run->commit_due_ms) {
         if (!commit(t, e))
-            return SQL_STEP_FAILED;
+            return end_step(t, SQL_STEP_FAILED);
         run->commit_due_ms = now_ms(t) + BUSY_COMMIT_MS;
         sql_task_report(t, SQL_QUERY_RUNNING, NULL);
     } else if (read == SQL_READ_WAIT) {
@@ -553,14 +604,15 @@ enum sql_step sql_task_step(struct sql_task *t, struct sql_error *e)
     }
     if (now_ms(t) >= run->lag_notice_due_ms)
         notice_lag(t);
-    return read == SQL_READ_CAUGHT_UP ? SQL_STEP_IDLE : SQL_STEP_BUSY;
+    return end_step(t, read == SQL_READ_CAUGHT_UP ? SQL_STEP_IDLE : SQL_STEP_BUSY);
 }
 
 enum sql_step sql_task_hold(struct sql_task *t, const char *awaited, struct sql_error *e)
 {
+    ASSERT(t->run->is_sound);
     arena_reset(&t->scratch);
     if (!commit(t, e))
-        return SQL_STEP_FAILED;
+        return end_step(t, SQL_STEP_FAILED);
     t->run->driver.refresh_due_ms = 0; /* the next step must know all that was written meanwhile */
     t->run->commit_due_ms = now_ms(t) + BUSY_COMMIT_MS;
     if (now_ms(t) - t->run->stepped_ms < QUIET_HOLD_MS)
@@ -568,11 +620,13 @@ enum sql_step sql_task_hold(struct sql_task *t, const char *awaited, struct sql_
     else
         sql_task_report(t, SQL_QUERY_PAUSED,
                         arena_printf(&t->scratch, "it waits for %s to catch up", awaited));
-    return SQL_STEP_IDLE;
+    return end_step(t, SQL_STEP_IDLE);
 }
 
 /* Brokers may confirm a commit before readers can see its records, but they accept the next transaction only afterwards. */
 bool sql_task_publish(struct sql_task *t, struct sql_error *e)
 {
-    return sql_store_commit(&t->store, e);
+    ASSERT(!has_uncommitted_work(t));
+    t->run->is_sound = commit_transaction(t, e);
+    return t->run->is_sound;
 }

@@ -1,4 +1,8 @@
-/* The service's thread. In each round it reads the queries and the group's members, and starts and stops workers to match them. */
+/* The service's thread. In each round it reads the queries and the group's members, and starts and stops workers to match them.
+ *
+ * Always: a query's state topic has at most one worker in this process, because two would fence each other for ever. So a query that has
+ *         changed starts again only when its old worker has ended. Neither the catalog nor a file accepts two queries with one state topic. */
+#include "base/check.h"
 #include "base/text/text.h"
 #include "sql/service/members.h"
 #include "sql/service/worker.h"
@@ -106,8 +110,12 @@ static bool start_workers(struct sql_service *s, const bool *is_wanted, struct s
     const struct sql_catalog_image *image = get_image(s);
 
     for (int i = 0; i < image->queries.n; i++) {
+        const char *state_topic = image->queries.v[i].definition->state_topic;
+
         if (!is_wanted[i])
             continue;
+        for (int k = 0; k < s->workers.n; k++)
+            ASSERT(strcmp(s->workers.v[k]->definition->state_topic, state_topic) != 0);
 
         const struct sql_feeders feeders =
             sql_feeders_find(&s->scratch, image, image->queries.v[i].definition);

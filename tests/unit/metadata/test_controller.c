@@ -328,6 +328,25 @@ TEST(controller, topics_are_deleted_by_name_and_by_id)
     ctl_world_stop(&w);
 }
 
+/* As in Kafka, a request that has a topic's id twice gets one error for it, and the topic stays. */
+TEST(controller, a_topic_whose_id_comes_twice_is_not_deleted)
+{
+    struct DeleteTopicsResponse resp = {0};
+    struct CreateTopicsRequest req;
+    struct ctl_world w;
+
+    ctl_world_start(&w);
+    ctl_world_broker(&w, 1, NULL);
+    req = create_one(&w, "t", 1, 1);
+    const struct uuid id = created(&w, &req)->topic_id;
+    struct DeleteTopicsRequest_DeleteTopicState twice[] = {{.topic_id = id}, {.topic_id = id}};
+    ctl_world_call(&w, decide_delete_topics, &(struct DeleteTopicsRequest){.topics = {twice, 2}}, &resp, 6);
+    CHECK_EQ(resp.responses.n, 1);
+    CHECK_EQ(resp.responses.v[0].error_code, err_wire(E_INVALID_REQUEST));
+    CHECK_EQ(ctl_image(w.c)->topics.count, 1);
+    ctl_world_stop(&w);
+}
+
 /* CreatePartitions adds partitions to a topic. It refuses a count that isn't larger than the current one. */
 TEST(controller, partitions_only_grow)
 {

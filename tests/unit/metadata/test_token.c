@@ -105,6 +105,27 @@ TEST(token, is_renewed_among_many)
     stop(&w);
 }
 
+/* To know a token's HMAC isn't enough to renew the token, or to end it. */
+TEST(token, another_user_can_neither_renew_nor_expire_it)
+{
+    struct ctl_world w;
+    struct RenewDelegationTokenResponse renewed = {0};
+    struct ExpireDelegationTokenResponse expired = {0};
+
+    start_with_tokens(&w);
+    const struct slice hmac = create(&w, "User:ann", 0).hmac;
+    const struct ExpireDelegationTokenRequest at_once = {.hmac = hmac, .expiry_time_period_ms = -1};
+    call_as(&w, "User:eve", decide_renew_token, &(struct RenewDelegationTokenRequest){.hmac = hmac},
+            &renewed);
+    CHECK_EQ(renewed.error_code, err_wire(E_DELEGATION_TOKEN_OWNER_MISMATCH));
+    call_as(&w, "User:eve", decide_expire_token, &at_once, &expired);
+    CHECK_EQ(expired.error_code, err_wire(E_DELEGATION_TOKEN_OWNER_MISMATCH));
+    CHECK_EQ(ctl_image(w.c)->tokens.count, 1);
+    call_as(&w, "User:ann", decide_expire_token, &at_once, &expired);
+    CHECK_EQ(ctl_image(w.c)->tokens.count, 0);
+    stop(&w);
+}
+
 static void remove_expired_a_second_later(const struct image *tip, const void *in, void *out,
                                           struct ctl_out *o)
 {

@@ -53,6 +53,22 @@ TEST(sasl, scram_follows_the_example_of_its_rfc)
     heap_drop(h);
 }
 
+static const char *const weak_challenges[] = {"r=other-server,s=c2FsdA==,i=4096", "r=ours,s=c2FsdA==,i=4096",
+                                              "r=ours-server,s=c2FsdA==,i=4095"};
+
+/* A client proves nothing to a server that changes its nonce, adds no nonce of its own, or asks for a hash that is cheap to crack. */
+TEST_EACH(sasl, scram_client_refuses_a_weak_challenge, weak_challenges)
+{
+    struct heap *h = heap_new(true);
+    struct arena a;
+    struct scram client = {.arena = &a, .nonce = part("ours"), .client_first = part("n=user,r=ours")};
+    struct slice proof;
+
+    arena_init(&a, h, SIZE_MAX);
+    CHECK_EQ(scram_prove(&client, part(*row), part("pencil"), &proof), E_SASL_AUTHENTICATION_FAILED);
+    heap_drop(h);
+}
+
 /* ---- exchanges between client and server ---- */
 
 struct exchange {

@@ -378,6 +378,21 @@ TEST_EACH(sql_statements, nothing_is_read_or_changed_without_the_right, needs)
     CHECK(!strstr(sql_world_run(w, row->sql), "error: "));
 }
 
+static const enum sql_right rights_to_hide[] = {SQL_RIGHT_READ, SQL_RIGHT_WRITE};
+
+/* Otherwise the stream's creator could forge what others read from that topic, and see what they insert into it. */
+TEST_EACH(sql_statements, name_hides_only_a_topic_that_its_creator_may_read_and_write, rights_to_hide)
+{
+    WORLD(w);
+    struct user user = {{"User:b", .check = check_user}, *row, "payments"};
+
+    memory_create_topic(w->cluster, "payments", 1);
+    sql_engine_reset(w->engine, &user.caller);
+    CHECK_STR(sql_world_run(w, "CREATE STREAM payments (n INT)" ON_ORDERS), "error: denied");
+    user.topic = "another";
+    RUN(w, "CREATE STREAM payments (n INT)" ON_ORDERS);
+}
+
 TEST(sql_statements, lists_and_hints_leave_out_a_hidden_topic)
 {
     WORLD(w);

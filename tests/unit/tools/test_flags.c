@@ -1,3 +1,4 @@
+#include "base/text/text.h"
 #include "tests/check.h"
 #include "tools/cli/flags.h"
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from harness import kafka
-from harness.cache import cached
+from harness.cache import cached, pypi_environment
 from harness.process import run
 
 HERE = Path(__file__).parent
@@ -40,10 +40,7 @@ def debian_python(script):
 
 
 def pypi_python(script):
-    def install(directory):
-        run(sys.executable, "-m", "venv", directory)
-        run(directory / "bin/pip", "install", "-q", "--disable-pip-version-check", *PYPI, timeout=BUILD_S)
-    return python(cached("venv", PYPI, install) / "bin/python", script)
+    return python(pypi_environment("venv", PYPI) / "bin/python", script)
 
 
 def run_go(verb, *words, cwd, cgo=False):

@@ -1,7 +1,6 @@
 """The Kafka modules of Testcontainers start the image. Each program in testcontainers/ prints the address of its node, and waits."""
 import re
 import shutil
-import sys
 from pathlib import Path
 
 import pytest
@@ -10,7 +9,7 @@ from clients.toolchain import BUILD_S, need, run_go
 from deploy.containers import IMAGE, TAG
 from deploy.docker import NEEDS, Docker
 from harness import kafka
-from harness.cache import cached
+from harness.cache import cached, pypi_environment
 from harness.node import weir
 from harness.process import Process, run
 
@@ -30,10 +29,7 @@ def java():
 
 
 def python():
-    def install(directory):
-        run(sys.executable, "-m", "venv", directory)
-        run(directory / "bin/pip", "install", "-q", *PYPI, timeout=BUILD_S)
-    return [cached("testcontainers-python", PYPI, install) / "bin/python", HERE / "start.py"]
+    return [pypi_environment("testcontainers-python", PYPI) / "bin/python", HERE / "start.py"]
 
 
 def python_with_kraft():

@@ -2,6 +2,7 @@
 import fcntl
 import hashlib
 import shutil
+import sys
 from pathlib import Path
 
 import pytest
@@ -26,6 +27,14 @@ def cached(name, sources, make):
             make(directory)
             made.write(digest)
     return directory
+
+
+def pypi_environment(name, packages):
+    """Returns the directory of a virtual environment that has these packages from PyPI. Its programs are in bin/."""
+    def install(directory):
+        run(sys.executable, "-m", "venv", directory, timeout=800)
+        run(directory / "bin/pip", "install", "-q", "--disable-pip-version-check", "--no-compile", *packages, timeout=800)
+    return cached(name, packages, install)
 
 
 def conda_install(prefix, packages):

@@ -1,23 +1,17 @@
 """The reference libraries of the three formats, and Confluent's client, in a cached virtual environment."""
 import json
 import subprocess
-import sys
 from pathlib import Path
 
-from harness.cache import cached
-from harness.process import run
+from harness.cache import pypi_environment
 
 PYPI = ["avro==1.12.2", "fastavro==1.15.0", "grpcio-tools==1.86.1", "protobuf==7.37.1", "googleapis-common-protos==1.76.0",
         "jsonschema==4.26.0", "confluent-kafka[avro,protobuf,json,schemaregistry]==2.16.2"]
-INSTALL_S = 800
 
 
 def python():
     """Returns the interpreter that has the libraries."""
-    def install(directory):
-        run(sys.executable, "-m", "venv", directory)
-        run(directory / "bin/pip", "install", "-q", "--disable-pip-version-check", "--no-compile", *PYPI, timeout=INSTALL_S)
-    return cached("schema-oracles", PYPI, install) / "bin/python"
+    return pypi_environment("schema-oracles", PYPI) / "bin/python"
 
 
 def ask(script, question, *arguments):

@@ -93,7 +93,7 @@ def test_normalized_text_is_stable(numbers):
 
 def test_javascript_uses_both_styles(tmp_path):
     """The libraries of both JavaScript clients load what weir prints, and a descriptor that comes back is the same schema."""
-    modules = cached("protobuf-js", NPM, lambda to: run("npm", "install", "--prefix", to, "--no-audit", "--silent", *NPM, timeout=oracles.INSTALL_S))
+    modules = cached("protobuf-js", NPM, lambda to: run("npm", "install", "--prefix", to, "--no-audit", "--silent", *NPM, timeout=800))
     files = {**SHARED, **generate(range(20))}
     canonical = printed(files, CANONICAL)
     originals = {**generate(range(40), is_plain=True), **built_in_files(), **system_files()}

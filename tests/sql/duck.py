@@ -2,17 +2,12 @@
 import importlib
 import sys
 
-from harness.cache import cached
-from harness.process import run
+from harness.cache import pypi_environment
 
 PYPI = ["duckdb==2.0.1"]
 
 
 def connect():
     """Returns an empty database in memory."""
-    def install(directory):
-        run(sys.executable, "-m", "venv", directory)
-        run(directory / "bin/pip", "install", "-q", "--disable-pip-version-check", "--target", directory / "packages", *PYPI, timeout=800)
-
-    sys.path.append(str(cached("sql-duckdb", PYPI, install) / "packages"))
+    sys.path.extend(map(str, pypi_environment("duckdb", PYPI).glob("lib/python*/site-packages")))
     return importlib.import_module("duckdb").connect(config={"threads": 1})

@@ -3,11 +3,10 @@ import http.client
 import json
 import os
 import socket
-import sys
 
 import pytest
 
-from harness.cache import cached
+from harness.cache import pypi_environment
 from harness.process import Process, run
 from harness.wait import LIMIT, until
 from sql.rest import EARLIEST, Caller, Server
@@ -242,11 +241,7 @@ def test_a_headless_server_runs_its_file_and_takes_no_statements(broker, server,
 
 
 def test_a_client_from_pypi_works(server):
-    def install(directory):
-        run(sys.executable, "-m", "venv", directory, timeout=800)
-        run(directory / "bin/pip", "install", "-q", "--disable-pip-version-check", "--no-compile", *PYPI, timeout=800)
-
-    run(cached("ksql-client", PYPI, install) / "bin/python", "-", server.url, env={}, input="""if True:
+    run(pypi_environment("ksql-client", PYPI) / "bin/python", "-", server.url, env={}, input="""if True:
         import json, sys
         sys.modules["telnetlib"] = sys  # the client imports it for its own tests, and Python 3.13 lacks it
         from ksql import KSQLAPI, utils

@@ -63,7 +63,7 @@ unit: ## the unit tests with sanitizers (ONLY=pattern)
 sim: packages test-build ## simulated clusters: SEEDS=30 of each scenario, from FIRST=n (ONLY=scenario)
 	$(call pytest,$(CORES),not soak and not asan) tests/sim
 
-tidy: packages test-build ## layers, calls to the outside, globals, lengths, dead files, formatting
+tidy: packages test-build ## layers, calls to the outside, globals, lengths, dead files, formatting, ruff
 	$(call pytest,$(CORES),not soak) tests/tidy
 
 integration: packages integration-build ## real faults, clients of five languages, Kafka's tools, Streams (ONLY=word)

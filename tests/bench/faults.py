@@ -234,7 +234,7 @@ def main():
     for name in args.only.split(","):
         what, median_target, worst_target = FAULTS[name]
         cells = []
-        for library, gaps in measure_row(machines, name, args.turns).items():
+        for gaps in measure_row(machines, name, args.turns).values():
             median, worst = statistics.median(gaps), max(gaps)
             cells.append(f"{median:.2f} / {worst:.2f}" + (", missed" if median > median_target or worst > worst_target else ""))
         table.append(f"| {what} | {' | '.join(cells)} | {median_target} / {worst_target} |")

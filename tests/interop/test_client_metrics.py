@@ -118,7 +118,9 @@ def send_requests(clients, command):
 
 def test_requests_and_commands(program, recording, kafka_tools, tmp_path):
     """Both APIs respond as Kafka's do, with and without rights. Kafka's tool prints the same for both brokers, and so does weir's."""
-    def command(line, tools=KafkaTools(kafka_tools, tmp_path)):
+    original = KafkaTools(kafka_tools, tmp_path)
+
+    def command(line, tools=original):
         done = tools(f"client-metrics {line}", node.bootstrap)
         wait_metadata_applied(node.bootstrap)
         return "fails" if done.returncode else re.sub(r"for [\w-]{22}\.", "for NAME.", done.stdout) + "exit code 0"

@@ -4,7 +4,11 @@ import re
 import subprocess
 import tempfile
 
+from harness import ROOT
+from harness.cache import pypi_environment
+
 FUNCTION_MAX, FILE_MAX, COLUMNS = 70, 1000, 110
+RUFF = "ruff==0.17.8"
 
 # The parts of each folder, from the lowest to the highest. A part includes only from itself and from those before it. Parts that are joined
 # by | stand side by side: neither includes the other. A dot stands for the files that lie directly in the folder.
@@ -392,3 +396,12 @@ def check_format(root, files):
     if done.returncode:
         for p in sorted({s.split(":")[0] for s in done.stderr.splitlines() if ": error:" in s}) or [done.stderr[:200]]:
             yield f"{p} isn't as clang-format -i leaves it"
+
+
+def check_python(root, files):
+    """What ruff finds with the checks of ruff.toml."""
+    ruff = pypi_environment("ruff", [RUFF]) / "bin/ruff"
+    done = subprocess.run([ruff, "check", "--config", ROOT / "ruff.toml", "--no-cache", "--quiet", "--output-format=concise",
+                           *(p for p in files if p.endswith(".py"))], cwd=root, capture_output=True, text=True)
+    if done.returncode:
+        yield from done.stdout.splitlines() or [done.stderr]

@@ -24,6 +24,9 @@ def including(path, header):
 
 # rule, files, what must be found: a part of each problem, in any order
 CASES = [
+    (rules.check_python, {"tests/test_a.py": "def test_a():\n    len([]) == 1\n\n\ndef test_a():\n    assert (False, 'why')\n",
+                          "proto/b.py": "print(nothing)\n", "proto/c.py": "print( 'layout' ) ; print(\"is free\")\n"},
+     ["test_a.py:2:5: B015", "test_a.py:5:5: F811", "test_a.py:6:5: F631", "b.py:1:7: F821"]),
     (rules.check_settings, {"config/config.def": 'BROKER(a, "a", INT, "1", LOW, READ_ONLY, ANY, WORKS, "A.")\n'
                                                  'BROKER(b, "b", INT, "1", LOW, READ_ONLY, ANY, WORKS, "B.")\n'
                                                  'BROKER(c, "c", INT, "1", LOW, READ_ONLY, ANY, IDLE("x"), NULL)\n'

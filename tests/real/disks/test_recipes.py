@@ -110,7 +110,8 @@ def test_a_second_disk_is_replaced(tmp_path):
     site.create_in_each_order()
     site.write(10)
     cut_power(*site.nodes)
-    assert list((disk := site.node(3).data / "disk2").glob("*-0"))
+    disk = site.node(3).data / "disk2"
+    assert list(disk.glob("*-0"))
     empty(disk)
     start(site.node(1), site.node(2))
     follow(site, "Replace one of several disks")

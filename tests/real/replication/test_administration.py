@@ -22,6 +22,7 @@ BROKER_SETTINGS, GROUP_SETTINGS = 4, 32
 PREFERRED, UNCLEAN = 0, 1
 LATEST, EARLIEST, ANY_REPLICA = -1, -2, -2
 TIMEOUT = dict(TimeoutMs=LIMIT * 1000)
+TEN_RECORDS = batch([b"v"] * 10)
 SETTINGS = ["default.replication.factor=3", "min.insync.replicas=2", "transaction.state.log.min.isr=2", "log.retention.ms=-1",
             "share.coordinator.state.topic.min.isr=2", "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3",
             "share.coordinator.state.topic.num.partitions=3", "auto.leader.rebalance.enable=false", f"broker.session.timeout.ms={HOUR_MS}"]
@@ -90,7 +91,7 @@ class Admin:
     def leader(self, topic):
         return self.cluster.node(self.partitions(topic)[0]["LeaderId"])
 
-    def produce(self, topic, records=batch([b"v"] * 10), **values):
+    def produce(self, topic, records=TEN_RECORDS, **values):
         self.do("Produce", 12, self.leader(topic), Acks=-1, **TIMEOUT, **values,
                 TopicData=[dict(Name=topic, PartitionData=[dict(Records=records)])])
 

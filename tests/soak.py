@@ -50,6 +50,7 @@ PARTS = {
     "kubernetes": Part("opt", ["integration-build", "image"], 0, ["tests/kubernetes", "-m", "soak"]),
     "clang": Part("opt", ["requirements"], 0, ["tests/toolchain/test_clang.py"]),  # these two build for themselves
     "arm64": Part("opt", ["requirements"], 2, ["tests/toolchain/test_arm64.py"]),
+    "analyzer": Part("opt", ["requirements"], 2, ["tests/toolchain/test_analyzer.py"]),
     "faults": Part("opt", ["integration-build"], 0, [RANDOM_FAULTS, "-m", "soak"]),
     "sweep": Part("opt", ["integration-build"], 0, [SWEEP, "-m", "soak"]),  # measures processor time: run nothing beside it
     "long": Part("opt", ["integration-build"], 1, ["tests", "-m", "soak and not kafka", "--ignore=tests/sim", "--ignore=tests/fuzz",

@@ -1,4 +1,5 @@
 #include "cluster/diagnosis.h"
+#include "base/check.h"
 #include "base/fairness/account.h"
 #include "base/text/text.h"
 #include "base/text/units.h"
@@ -79,7 +80,9 @@ static struct slice placeholder_value(struct arena *a, struct slice placeholder,
         return values.n == 1 ? key : many;
     if (slice_is(key, "n"))
         return SLICE(arena_printf(a, "%d", values.n));
-    return SLICE(slice_is(key, "names") ? values.names : values.detail);
+    const char *text = slice_is(key, "names") ? values.names : values.detail;
+    ASSERT(text); /* whoever adds a finding gives each value that its row in findings.def names */
+    return SLICE(text);
 }
 
 static const char *expand_template(struct arena *a, const char *template, struct values values)

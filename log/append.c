@@ -487,7 +487,7 @@ static void record_appended_group(struct log *log, struct log_append *a, const s
 enum err log_append(struct log *log, struct log_append *a)
 {
     struct slice rest = a->bytes;
-    struct producer_past past;
+    struct producer_past past = {0};
     struct group g;
     enum err err;
 

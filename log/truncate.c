@@ -240,7 +240,7 @@ static enum err drop_all_segments(struct log *log, int64_t offset, int64_t now_m
 
     if (!log->is_metadata || !log->dir_exists)
         return segments_drop(log, 0, now_ms);
-    for (int step = 0; !err && log->segments_n > 0; step++)
+    for (int step = 0; step < 3 && !err && log->segments_n > 0; step++)
         if (!(err = segments_drop(log, kept_after_step[step], now_ms)))
             err = log_names_sync(log);
     return err;

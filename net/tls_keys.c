@@ -604,10 +604,10 @@ static void store_read(struct store *s, struct slice file)
                "-destkeystore NEW.p12 -deststoretype PKCS12");
     else if (!contains(file, "-----BEGIN "))
         pkcs12_read(s, file);
-    else if (s->trusted)
-        pem_read_certificates(file, s->trusted);
-    else
+    else if (s->best)
         pem_read_key(s, file);
+    else
+        pem_read_certificates(file, s->trusted);
     ERR_clear_error();
 }
 

@@ -56,6 +56,8 @@ static inline void list_take(struct list *to, struct list *from)
 
 #define list_first(head, type, member)                                                                       \
     (list_empty(head) ? (type *)NULL : container_of((head)->next, type, member))
+#define list_last(head, type, member)                                                                        \
+    (list_empty(head) ? (type *)NULL : container_of((head)->prev, type, member))
 #define list_each(it, head) for (struct list *it = (head)->next; it != (head); it = it->next)
 /* The body may remove `it`. */
 #define list_each_safe(it, head)                                                                             \

@@ -636,10 +636,10 @@ enum err path_check_writable(struct io *io, const char *path)
 enum err path_lock(struct io *io, const char *path, struct file **out)
 {
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
-    struct file *f;
+    struct file *f = NULL;
     enum err err = file_open(io, path, FILE_WRITE | FILE_CREATE, &f);
 
-    if (err)
+    if (!f)
         return err;
     if (fcntl(f->fd, F_OFD_SETLK, &lock) == 0) {
         *out = f;

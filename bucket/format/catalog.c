@@ -80,7 +80,8 @@ enum err page_read(struct bucket_call *c, const struct run_page *page, struct ar
 {
     const int before = out->n;
     enum err err = document_read(c, &page->ref, a, decode_page, out);
-    const struct run_page found = summarize(out->v ? out->v + before : NULL, out->n - before);
+    const struct run_page found =
+        out->n > before ? summarize(out->v + before, out->n - before) : summarize(NULL, 0);
 
     if (!err && (found.first != page->first || found.end != page->end || found.bytes != page->bytes ||
                  found.max_timestamp != page->max_timestamp || found.n_runs != page->n_runs))

@@ -80,6 +80,7 @@ static struct producer *find_producer(const struct producers *p, int64_t id)
 {
     if (p->n == 0)
         return NULL;
+    ASSERT(p->rows);
     uint32_t row = p->index[find_index_slot(p, id)];
     return row ? &p->rows[row - 1] : NULL;
 }

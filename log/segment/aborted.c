@@ -106,6 +106,7 @@ static enum err find_first_row_from(struct segment *s, int64_t offset, uint32_t 
 
         if (err)
             return err;
+        ASSERT(one.n == 1);
         if (one.v[0].last < offset)
             low = mid + 1;
         else

@@ -91,8 +91,8 @@ static struct api_error check_resulting_settings(const struct image *tip, struct
     enum err err;
 
     map_changes_by_name(o, v, n, &changed);
-    for (; (c = image_configs_next(&w)); count++)
-        ;
+    while (image_configs_next(&w))
+        count++;
     names = arena_alloc(o->work, (size_t)(count + n + 1) * sizeof(*names));
     values = arena_alloc(o->work, (size_t)(count + n + 1) * sizeof(*values));
     w = image_configs_of(tip, type, resource);
@@ -239,9 +239,9 @@ static bool emit_config(const struct image *tip, struct ctl_out *o, const struct
                         const struct config_change *c, struct walk *walk)
 {
     struct slice now = image_config_slice(tip, t->type, t->name, c->name);
+    const bool is_same = now.p && c->value.p ? slice_eq(now, c->value) : !now.p && !c->value.p;
 
-    if (t->type != CONFIG_BROKER && !now.p == !c->value.p && slice_eq(now, c->value) &&
-        !changes_owner(tip, o, t, c))
+    if (t->type != CONFIG_BROKER && is_same && !changes_owner(tip, o, t, c))
         return true;
     if (slice_eq(c->name, SLICE(SETTING_MIN_ISR)) && image_feature(tip, FEATURE_ELR) > 0 &&
         !visit_partitions(tip, o, t, walk, empty_elr))

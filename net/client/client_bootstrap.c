@@ -39,6 +39,7 @@ static const struct connect_error *choose_error(struct bootstrap *b)
 {
     struct connect_error *best = NULL;
 
+    ASSERT(b->started > 0); /* calls wait only during a race */
     for (int i = 0; i < b->started; i++) {
         struct peer *p = b->servers.v[i];
 

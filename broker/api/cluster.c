@@ -333,7 +333,7 @@ void describe_cluster(struct request *r)
 {
     const struct DescribeClusterRequest *in = r->in;
     struct DescribeClusterResponse *out = r->out;
-    enum endpoint_type here = r->listener && r->listener->controller ? ENDPOINT_CONTROLLER : ENDPOINT_BROKER;
+    enum endpoint_type here = r->listener->controller ? ENDPOINT_CONTROLLER : ENDPOINT_BROKER;
 
     if (here == ENDPOINT_CONTROLLER && !cluster_authorize_or_respond(r, OP_ALTER, set_describe_error))
         return;

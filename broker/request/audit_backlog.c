@@ -22,8 +22,7 @@ static void check_later(struct net *net)
 void audit_backlog_add_line(struct net *net, struct account *user)
 {
     struct list *charges = &net->audit.charges;
-    struct line_charge *c =
-        list_empty(charges) ? NULL : container_of(charges->prev, struct line_charge, link);
+    struct line_charge *c = list_last(charges, struct line_charge, link);
 
     if (!c || c->account != user || c->at != loop_now(net->loop)) {
         c = heap_alloc(net->heap, sizeof(*c));

@@ -322,7 +322,7 @@ static void net_listener_close(struct net_listener *d)
         return;
     d->open = false;
     while (!list_empty(&d->waiting)) {
-        struct conn *c = container_of(d->waiting.next, struct conn, link);
+        struct conn *c = list_first(&d->waiting, struct conn, link);
 
         list_remove(&c->link);
         d->n_waiting--;

@@ -143,7 +143,7 @@ static void keep_request_for_reuse(struct net_request *q)
     q->pooled_at = loop_now(net->loop);
     list_add_first(&net->pool, &q->r.link);
     for (net->n_pool++;; net->n_pool--) {
-        struct net_request *oldest = container_of(net->pool.prev, struct net_request, r.link);
+        struct net_request *oldest = list_last(&net->pool, struct net_request, r.link);
 
         if (net->n_pool <= POOL_MAX && q->pooled_at - oldest->pooled_at < POOL_UNUSED_MS * (int64_t)NS_PER_MS)
             return;

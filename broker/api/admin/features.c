@@ -79,7 +79,7 @@ static void start_kraft_upgrade(struct control_call *call)
 {
     struct features_call *f = container_of(call, struct features_call, call);
 
-    f->retry = (struct timer){.fire = try_upgrade};
+    f->retry.fire = try_upgrade;
     list_init(&f->retry.link);
     try_upgrade(&f->retry);
 }

@@ -579,14 +579,14 @@ static bool awaits_repair(struct directory_move *m)
 
 static void begin_step(struct directory_move *m)
 {
-    const struct log *log = m->source ? m->source->log : NULL;
-
     ASSERT(!m->busy && m->target->turn == m && !log_is_lent(m->log));
     m->busy = true;
     if (m->phase == SWITCHED) {
         run_job(m, sync_old_name, on_old_name_synced);
         return;
     }
+    ASSERT(m->source); /* a move whose partition is gone is canceled, and gets no turn */
+    const struct log *log = m->source->log;
     m->config = *log_settings(log);
     if (log_is_offline(log) || log_is_offline(m->log))
         end_step(m, E_KAFKA_STORAGE_ERROR);

@@ -144,7 +144,7 @@ enum err log_dirs_open(struct log_dirs *all, struct io *io, const struct config 
 
     *all = (struct log_dirs){.io = io, .heap = io_heap(io), .n = dirs.n};
     all->dirs = heap_alloc(all->heap, (size_t)dirs.n * sizeof(*all->dirs));
-    for (int i = 0; i < dirs.n && !err; i++) {
+    for (int i = 0; i < all->n && !err; i++) {
         all->dirs[i].path = dirs.v[i];
         err = dir_open(all, &all->dirs[i]);
     }

@@ -1,3 +1,4 @@
+#include "base/check.h"
 #include "base/fairness/growth.h"
 #include "broker/services/group/membership.h"
 #include "proto/bigend.h"
@@ -18,14 +19,21 @@ static size_t group_size(const struct group *g)
            g->id.len * (members + offsets / (sizeof(struct committed) + ENTRY_BYTES));
 }
 
+/* A step without a user can only enlarge a group that exists. */
+static struct account *paying_account(const struct step *s, const struct group *g)
+{
+    ASSERT(s->user || g);
+    return s->user ? s->user : g->owner;
+}
+
 static struct growth_user paying_user(const struct step *s, const struct group *g)
 {
-    return account_growth_user(s->user ? s->user : g->owner, ACCOUNT_GROUPS);
+    return account_growth_user(paying_account(s, g), ACCOUNT_GROUPS);
 }
 
 static size_t memory_used(const struct step *s, const struct group *g)
 {
-    return account_effective_use(s->user ? s->user : g->owner, ACCOUNT_GROUPS, heap_used(s->gs->heap),
+    return account_effective_use(paying_account(s, g), ACCOUNT_GROUPS, heap_used(s->gs->heap),
                                  s->gs->config.memory_max);
 }
 

@@ -1,3 +1,4 @@
+#include "base/check.h"
 #include "broker/services/group/group_internal.h"
 #include <stdlib.h>
 
@@ -187,6 +188,7 @@ static void advance_towards_target(const struct reconcile *r, struct modern_memb
     while (i < m->assigned.n || j < r->target.n) {
         const struct assigned *have = i < m->assigned.n ? &m->assigned.v[i] : NULL;
         const struct assigned *want = j < r->target.n ? &r->target.v[j] : NULL;
+        ASSERT(have || want);
         int c = !have ? 1 : !want ? -1 : assigned_cmp(have, want);
         i += c <= 0;
         j += c >= 0;

@@ -1,5 +1,6 @@
 #include "broker/services/transaction/transaction_check.h"
 #include "base/call.h"
+#include "base/check.h"
 #include "base/time.h"
 #include "broker/node/node.h"
 #include "broker/services/coordinator/coordinator.h"
@@ -277,6 +278,7 @@ static void send_check(struct msg *msg)
 /* Each check of the chain is a call that returns to its own serving loop. The first one takes all of them to its loop. */
 void transaction_check_start(struct transaction_check *first)
 {
+    ASSERT(first);
     for (struct transaction_check *c = first; c; c = c->next)
         call_begin(c->owner->loop, &c->msg, on_check_completed);
     loop_post(first->owner->loop, &first->msg, send_check);

@@ -1,4 +1,5 @@
 #include "broker/services/registry/calls/registry_calls.h"
+#include "base/check.h"
 #include "schema/schema.h"
 
 enum { IN_FLIGHT_MAX = 64, CALL_MS = 10000, RETRY_FIRST_MS = 10, RETRY_MAX_MS = 250 };
@@ -75,6 +76,7 @@ static void on_response(struct send_request *r)
     call->request = NULL;
     call->is_in_doubt |= err && may_have_written;
     if (!err) {
+        ASSERT(out); /* a call that ends without a response has an error */
         call->out = *out;
         arena_take(call->arena, &r->arena);
         end_call(call);

@@ -271,10 +271,12 @@ static void delete_version(struct registry_step *s)
     const struct subject_version *v =
         step_need_version(s, s->in->permanent || s->in->version != VERSION_LATEST);
 
-    if (v && s->in->permanent && !v->is_deleted)
+    if (!v)
+        return;
+    if (s->in->permanent && !v->is_deleted)
         step_refuse(s, SR_VERSION_NOT_SOFT_DELETED,
                     "Version %d of the subject '%s' must be soft-deleted first", v->number, s->name);
-    if (v && !s->in->permanent && v->is_deleted)
+    if (!s->in->permanent && v->is_deleted)
         step_refuse(s, SR_VERSION_SOFT_DELETED,
                     "Version %d of the subject '%s' is soft-deleted already. permanent=true removes it",
                     v->number, s->name);

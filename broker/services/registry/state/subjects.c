@@ -244,18 +244,23 @@ void registry_set_records_expire(struct registry *reg, bool expire)
     reg->records_expire = expire;
 }
 
+static void empty_subject(struct registry *reg, struct subject *s)
+{
+    while (s->versions.n > 0)
+        version_remove(reg, s->versions.v[s->versions.n - 1]);
+    vector_drop(reg->heap, &s->versions);
+    charge_set(reg, &s->config_charge, SLICE_NULL, 0);
+    charge_set(reg, &s->mode_charge, SLICE_NULL, 0);
+}
+
 void registry_close(void *core, enum err err, struct step_effects *fx)
 {
     struct registry *reg = core;
     struct pmap_iter it = pmap_first(&reg->subjects);
 
-    for (struct subject *s = &reg->global; s; s = (struct subject *)pmap_next(&it)) {
-        while (s->versions.n > 0)
-            version_remove(reg, s->versions.v[s->versions.n - 1]);
-        vector_drop(reg->heap, &s->versions);
-        charge_set(reg, &s->config_charge, SLICE_NULL, 0);
-        charge_set(reg, &s->mode_charge, SLICE_NULL, 0);
-    }
+    empty_subject(reg, &reg->global);
+    for (struct subject *s; (s = (struct subject *)pmap_next(&it));)
+        empty_subject(reg, s);
     ASSERT(reg->by_id.count == 0 && reg->by_hash.count == 0 && list_empty(&reg->referring));
     pmap_drop(&reg->subjects, &reg->free_list);
     free_list_drain(&reg->free_list);

@@ -332,7 +332,7 @@ const char *sql_engine_export(struct sql_engine *engine, struct arena *a, struct
                               struct sql_output *output, struct sql_error *e)
 {
     struct slice last = text;
-    struct sql_outcome outcome;
+    struct sql_outcome outcome = {0};
 
     for (struct slice next, rest = text; (next = sql_take_statement(&rest)).p;)
         last = next;

@@ -484,7 +484,7 @@ static struct subschema *follow_pointer(struct compiler *c, struct subschema *ne
         nearest = find_compiled(c, d) ?: nearest;
         pointer = slice_of(pointer.p + len, pointer.len - len);
     }
-    return is_schema(d) ? compile_subschema(c, nearest->resource, d, JS_MEMBER(path, d->name)) : NULL;
+    return d && is_schema(d) ? compile_subschema(c, nearest->resource, d, JS_MEMBER(path, d->name)) : NULL;
 }
 
 static void resolve_reference(struct compiler *c, struct js_rule *rule, const struct resource *from)

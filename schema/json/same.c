@@ -59,9 +59,11 @@ static bool compare_pair(struct js_sameness *s, struct js_pair *pair)
 {
     const struct js_rule *a = pair->nodes[0]->rules, *b = pair->nodes[1]->rules;
 
-    for (; a || b; a = a->next, b = b->next)
+    for (; a && b; a = a->next, b = b->next)
         if (!enqueue_entries(s, a, b, pair))
             return false;
+    if (a || b)
+        return false;
     return !s->is_dynamic ||
            enqueue_entries(s, pair->nodes[0]->dynamic_anchors, pair->nodes[1]->dynamic_anchors, pair);
 }

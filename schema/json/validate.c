@@ -273,7 +273,7 @@ static bool check_node(const struct visit *outer, const struct js_node *node, co
 {
     struct schema_work *w = outer->work;
     struct visit v = {w, outer->patterns, outer->listed, outer, node, value, path, NULL};
-    const bool outer_asks = outer->value == value && outer->evaluated;
+    const bool outer_asks = outer->evaluated && outer->value == value;
     const unsigned type = js_type_of(w, value);
     bool ok;
 

@@ -1,4 +1,5 @@
 #include "schema/json/value.h"
+#include "base/check.h"
 #include "base/text/text.h"
 #include <stdarg.h>
 #include <stdio.h>
@@ -89,6 +90,7 @@ bool js_is_multiple(struct schema_work *w, struct slice number, struct slice div
         return x.sign == 0;
     for (int64_t i = 0; i < y.n; i++)
         modulus = modulus * 10 + digit_at(&y, i);
+    ASSERT(modulus > 0); /* js_is_divisor() has accepted the divisor */
     for (int64_t i = 0; i < len; i++)
         rest = (rest * 10 + digit_at(&x, i)) % modulus;
     return rest == 0;

@@ -1,4 +1,5 @@
 /* + - * / % and the minus sign. A NULL operand gives NULL. Overflow and division by zero are errors. */
+#include "base/check.h"
 #include "sql/expression/compiled.h"
 #include "sql/types/decimal.h"
 #include <math.h>
@@ -164,6 +165,7 @@ bool sql_rule_arithmetic(struct sql_compiler *c, const struct sql_node *node, st
     }
     if (!check_number(c, *left) || !check_number(c, *right))
         return false;
+    ASSERT(x->type); /* any two numbers have a common type */
     if (x->type->kind == SQL_DECIMAL)
         x->type = decimal_result(c->arena, x->kind, sql_type_as_decimal((*left)->type),
                                  sql_type_as_decimal((*right)->type));

@@ -234,7 +234,7 @@ bool sql_state_scan_next(struct sql_state_scan *scan)
     write_space(s, space_of(scan->position.p));
     arena_reset(&s->context->scratch);
     struct slice key = run(s, s->seek, bytes_slice(&scan->position)) ? column_of(s->seek, 0) : SLICE_NULL;
-    bool is_found = key.len >= scan->prefix && !memcmp(key.p, scan->position.p, scan->prefix);
+    bool is_found = key.p && key.len >= scan->prefix && !memcmp(key.p, scan->position.p, scan->prefix);
     if (is_found) {
         scan->value = arena_copy(&s->context->scratch, column_of(s->seek, 1));
         scan->position.len = 0;

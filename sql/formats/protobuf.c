@@ -220,7 +220,8 @@ static void print_field(struct printer *p, const struct sql_field *f, int number
 {
     struct sql_coding *c = p->coding;
     const struct sql_type *t = f->type->kind == SQL_ARRAY ? f->type->element : f->type;
-    const char *label = f->type->element                              ? "repeated"
+    const bool is_repeated = f->type->kind == SQL_ARRAY || f->type->kind == SQL_MAP;
+    const char *label = is_repeated                                   ? "repeated"
                         : c->serde->nullables == SQL_NULL_AS_OPTIONAL ? "optional"
                                                                       : "";
     const char *type = scalars[t->kind].name;

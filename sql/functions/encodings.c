@@ -117,9 +117,11 @@ struct sql_value sql_scalar_md5(struct sql_computation *c)
 
 struct sql_value sql_scalar_uuid(struct sql_computation *c)
 {
-    uint64_t random[2] = {sql_next_random(c), sql_next_random(c)};
+    const uint64_t numbers[2] = {sql_next_random(c), sql_next_random(c)};
+    uint8_t random[sizeof(numbers)];
     const struct slice bytes = c->n ? c->v->bytes : slice_of(random, sizeof(random));
 
+    memcpy(random, numbers, sizeof(random));
     if (bytes.len != sizeof(random))
         return SQL_NULL_VALUE;
     if (c->n == 0) { /* the version and the variant of RFC 4122 */

@@ -60,7 +60,7 @@ static struct slice take_until(struct slice *rest, const char *stops)
 {
     struct slice head = slice_of(rest->p ?: (uint8_t *)"", 0);
 
-    while (head.len < rest->len && !strchr(stops, rest->p[head.len]))
+    while (head.len < rest->len && !strchr(stops, head.p[head.len]))
         head.len++;
     *rest = sql_slice_from(*rest, head.len);
     return head;

@@ -116,7 +116,7 @@ static bool plan_groups(struct once_block *b)
         *vector_add(q->arena, &keys) = once_slot_term(q, b->step->slots.v[i]);
     b->first_grouped_slot = q->slots.n;
     b->step = b->group = once_group_new(b->step, &keys, gap_ms, b->times);
-    for (int i = b->known.n - 1; i >= 0; i--) {
+    for (int i = b->select->group_by.n; i-- > 0;) {
         b->known.v[i].slot = b->group->slots.v[i];
         if (sql_expression_constant(keys.v[i].expression))
             vector_remove(&b->known, i, 1);

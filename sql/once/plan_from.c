@@ -1,4 +1,5 @@
 /* FROM and WHERE. Each condition goes as near to the sources as it can. There it narrows a scan, or gives a join a key. */
+#include "base/check.h"
 #include "sql/once/plan.h"
 #include "sql/once/scan.h"
 #include <strings.h>
@@ -193,6 +194,7 @@ static bool add_member(struct once_block *b, const struct sql_from *from, struct
          with = with->previous) {
         struct once_setting at = b->at;
 
+        ASSERT(from->name.text);
         at.outer = with->outer;
         at.with = with->previous;
         at.depth += with->named->query->depth;

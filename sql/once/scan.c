@@ -1,4 +1,5 @@
 #include "sql/once/scan.h"
+#include "base/check.h"
 #include "sql/once/bounds.h"
 #include "sql/once/cache.h"
 #include "sql/once/latest.h"
@@ -398,6 +399,7 @@ static void cut_slice(struct scan *s)
             partitions++;
         }
     }
+    ASSERT(partitions > 0); /* once_scan_has_slice() */
     if (s->slice_bytes < GROWING_SLICE_BYTES_MAX && s->slice_width < INT64_MAX / SLICE_GROWTH)
         s->slice_width *= SLICE_GROWTH;
     s->slice_width = MIN(high - low, MAX(s->slice_width, howmany(FIRST_SLICE_RECORDS, partitions)));

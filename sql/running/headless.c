@@ -94,7 +94,7 @@ static bool wait_to_retry(const struct sql_runner *r, int delay_ms, struct sql_e
 bool sql_tasks_run(const struct sql_runner *r, const struct sql_definition *const *definitions, int n,
                    struct sql_error *e)
 {
-    if (n == 0)
+    if (n < 1)
         return true;
 
     const struct file f = {r, heap_alloc(r->heap, n * sizeof(*f.v)), n};

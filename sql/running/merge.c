@@ -152,18 +152,20 @@ static bool replace_reader(struct sql_merge *m, struct input *in, struct sql_err
 static bool find_partitions(struct sql_merge *m, struct input *in, struct sql_error *e)
 {
     const char *topic = in->source->topic;
-    struct sql_offsets starts = {0};
     int32_t partitions;
 
-    if (!sql_cluster_count_partitions(m->cluster, topic, &partitions, e) ||
-        (partitions > in->partitions.n &&
-         !sql_cluster_list_offsets(m->cluster, &m->scratch, topic, SQL_LOG_START, &starts, e)))
+    if (!sql_cluster_count_partitions(m->cluster, topic, &partitions, e))
         return false;
     if (partitions == 0)
         return sql_fail(e, "the topic %s %s", topic, in->reader ? "was deleted" : "doesn't exist");
-    while (in->partitions.n < starts.n)
-        add_partition(m, in,
-                      (struct sql_position){.next_offset = starts.v[in->partitions.n], .last_offset = -1});
+    if (partitions > in->partitions.n) {
+        struct sql_offsets starts = {0};
+
+        if (!sql_cluster_list_offsets(m->cluster, &m->scratch, topic, SQL_LOG_START, &starts, e))
+            return false;
+        for (int i = in->partitions.n; i < starts.n; i++)
+            add_partition(m, in, (struct sql_position){.next_offset = starts.v[i], .last_offset = -1});
+    }
     return (in->reader && in->n_read == in->partitions.n) || replace_reader(m, in, e);
 }
 

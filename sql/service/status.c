@@ -43,7 +43,7 @@ bool sql_status_read(struct sql_cluster *c, struct arena *a, const char *service
                      struct sql_error *e)
 {
     struct sql_servers servers;
-    struct sql_topics topics;
+    struct sql_topics topics = {0};
     struct sql_error why;
     bool is_available = true; /* each further request would wait for its timeout */
 

@@ -249,7 +249,9 @@ static void send_removal(struct walk *w, struct RemoveOwnedRequest *in, bool may
     const struct RemoveOwnedResponse *out;
 
     out = tool_response_or_fail(w->t, call);
-    if (out && out->error_code)
+    if (!out)
+        return;
+    if (out->error_code)
         tool_fail(w->t, "can't remove what the account owns: %s",
                   tool_error_text(w->t, out->error_code, SLICE_NULL));
     if (w->t->ended || !tool_response_check(w->t, call, out->results.n == in->names.n))

@@ -72,7 +72,7 @@ static const struct MetadataResponse *fetch_topic_metadata(struct tool *t, const
 bool topics_find(struct tool *t, struct topics *out)
 {
     const char *name = flag_text(&t->flags, "topic"), *id = flag_text(&t->flags, "topic-id");
-    const bool is_word = short_form_has_name(&t->flags);
+    const bool is_word = name && short_form_has_name(&t->flags);
     const struct pattern *pattern = name && !is_word && !is_literal(name) ? pattern_new(t, name) : NULL;
     bool exclude_internal = flag_given(&t->flags, "exclude-internal");
     const struct MetadataResponse *m;
@@ -255,9 +255,10 @@ static bool partitions_add(struct tool *t, const struct topics *topics)
         topic->name = topics->names[i];
         topic->count = (int32_t)flag_number(&t->flags, "partitions");
         topic->assignments.n = -1;
-        if (assignment.n)
-            PROTO_ARRAY_NEW(&t->arena, CreatePartitionsRequest_CreatePartitionsAssignment, topic->assignments,
-                            added);
+        if (assignment.n == 0)
+            continue;
+        PROTO_ARRAY_NEW(&t->arena, CreatePartitionsRequest_CreatePartitionsAssignment, topic->assignments,
+                        added);
         for (int k = 0; k < added; k++) {
             topic->assignments.v[k].broker_ids.v = assignment.v[existing + k].v;
             topic->assignments.v[k].broker_ids.n = assignment.v[existing + k].n;

@@ -59,6 +59,7 @@ static bool apply_and_print(struct blame *b, struct meta_walk *w)
     b->item = &item;
     if (ok)
         meta_report_changes(before, s->draft, b->t->heap, print_change, b);
+    b->item = NULL;
     image_unref(before, &s->free_list);
     return ok;
 }

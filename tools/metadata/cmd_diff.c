@@ -110,9 +110,11 @@ static bool parse_sides(struct tool *t, struct side side[2])
     }
     if (paths == 1)
         side[1].place = side[0].place;
-    if (paths == 0 || (paths == 1 && points == 0) || points > 2)
+    if (paths == 0 || (paths == 1 && points == 0) || points > 2) {
         tool_usage(t, "diff needs two states: `weir metadata diff PATH A B` (offsets or times), or PATH [A] "
                       "PATH [B]; --bootstrap-controller HOST:PORT can replace a PATH");
+        return false;
+    }
     return !t->ended;
 }
 

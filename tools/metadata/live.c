@@ -112,6 +112,7 @@ static const struct FetchResponse_PartitionData *fetch_from_leader(struct meta_l
             l->node = -1;
         else
             refusal = err = metadata_fetch_read(out, &p);
+        ASSERT(p || err);
         if (p)
             changed = update_leader(l, p->current_leader.leader_id, p->current_leader.leader_epoch, out);
         if (!err && (l->end >= 0 || (p->current_leader.leader_id >= 0 && p->high_watermark >= 0)))

@@ -235,7 +235,7 @@ static void run_command(struct meta_shell *s, char **words, int n)
         else if (n == 1 && commands[i].needs)
             error_print(s, words[0], "a path is missing", "help shows the usage");
         else if (n == 1)
-            visit_matching_paths(s, words[0], home, commands[i].each, &n);
+            visit_matching_paths(s, words[0], home, commands[i].each, &(int){1});
         for (int k = 1; k < n && commands[i].each; k++)
             visit_matching_paths(s, words[0], words[k], commands[i].each, &(int){n - 1});
         return;

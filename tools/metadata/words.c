@@ -1,4 +1,5 @@
 #include "tools/metadata/words.h"
+#include "base/check.h"
 #include "config/config.h"
 #include "metadata/kinds/tiers.h"
 #include "metadata/states.h"
@@ -140,6 +141,7 @@ static void report_token_change(void *arg, const struct image_token *before, con
     const char *was = before ? token_text(&before->token, a) : NULL;
     const char *is = after ? token_text(&after->token, a) : NULL;
 
+    ASSERT(before || after);
     if (!was || !is || strcmp(was, is) != 0)
         report_change(w, "token", arena_str(a, (before ? before : after)->token.token_id), "token", was, is,
                       arena_printf(a, "%s: %s",
@@ -450,6 +452,7 @@ const char *meta_quota_entity_text(const struct record_quota *q, struct arena *a
 
 static void report_quota_change(void *arg, const struct image_quota *before, const struct image_quota *after)
 {
+    ASSERT(before || after);
     if (before && after && before->quota.value == after->quota.value)
         return;
 

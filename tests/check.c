@@ -5,6 +5,8 @@
 #include <signal.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <sys/param.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -68,7 +70,7 @@ void test_check_linear(clock_t (*step)(int n), int n, int slack_ms)
     test_fail(__FILE__, __LINE__, "%ld ticks for %d, and %ld for a 16th of it", (long)large, n, (long)small);
 }
 
-enum { JOBS_MAX = 16, EXIT_NO_MATCH = 5 };
+enum { JOBS_MAX = 16, EXIT_USAGE = 2, EXIT_NO_MATCH = 5 };
 
 /* Each test runs in a process of its own. */
 struct runner {
@@ -78,15 +80,22 @@ struct runner {
         FILE *log; /* what the test writes to stderr; it is shown only if the test fails */
     } jobs[JOBS_MAX];
     int running, max_running;
+    bool shows_times;
     int passed, failed;
 };
+
+static double seconds(struct timeval time)
+{
+    return (double)time.tv_sec + (double)time.tv_usec / 1e6;
+}
 
 static void await_test(struct runner *r)
 {
     struct job *job = r->jobs;
     char path[256];
+    struct rusage used;
     int status;
-    pid_t pid = wait(&status);
+    pid_t pid = wait3(&status, 0, &used);
 
     if (pid < 0)
         test_fail(__FILE__, __LINE__, "wait: %s", strerror(errno));
@@ -98,6 +107,8 @@ static void await_test(struct runner *r)
     for (int c; status != 0 && (c = getc(job->log)) != EOF;)
         putchar(c);
     fclose(job->log);
+    if (r->shows_times)
+        printf("%9.3f s %s\n", seconds(used.ru_utime) + seconds(used.ru_stime), job->name);
     if (WIFSIGNALED(status))
         printf("FAIL %s (signal %d)\n", job->name, WTERMSIG(status));
     else if (status != 0)
@@ -131,16 +142,24 @@ static void start_test(struct runner *r, const struct test_row *t, int i)
     }
 }
 
-/* unit [-l | -j] [PATTERN]: runs the tests whose group/name contains the pattern. -l only lists them; -j runs one on each core.
+/* unit [-l] [-j] [-t] [PATTERN]: runs the tests whose group/name contains the pattern. -l only lists them, -j runs one test on each
+ * core, and -t prints the processor time of each test.
  * Exits with 1 if a test failed, and with 5 if none matches. */
 int main(int argc, char **argv)
 {
-    bool list = argc > 1 && strcmp(argv[1], "-l") == 0, parallel = argc > 1 && strcmp(argv[1], "-j") == 0;
-    const char *pattern = argc > 1 + list + parallel ? argv[1 + list + parallel] : "";
-    long cores = parallel ? sysconf(_SC_NPROCESSORS_ONLN) : 1;
-    struct runner r = {.max_running = cores < JOBS_MAX ? (int)cores : JOBS_MAX};
-    bool matched = false;
+    struct runner r = {.max_running = 1};
+    bool list = false, matched = false;
+    const char *pattern;
 
+    for (int flag; (flag = getopt(argc, argv, "ljt")) != -1;) {
+        if (flag == '?')
+            return EXIT_USAGE;
+        list |= flag == 'l';
+        r.shows_times |= flag == 't';
+        if (flag == 'j')
+            r.max_running = (int)MIN(sysconf(_SC_NPROCESSORS_ONLN), JOBS_MAX);
+    }
+    pattern = optind < argc ? argv[optind] : "";
     for (const struct test_row *t = __start_weir_tests; t < __stop_weir_tests; t++) {
         char name[256];
         snprintf(name, sizeof(name), "%s/%s", t->group, t->name);

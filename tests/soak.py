@@ -15,6 +15,7 @@ import re
 import shutil
 import subprocess
 import sys
+import threading
 import time
 
 from harness import BUILD, ROOT
@@ -29,42 +30,62 @@ AMOUNTS = {"SEEDS": "300", "SHORT_SEEDS": "5000", "SECONDS": "120", "MINUTES": "
 RANDOM_FAULTS = "tests/real/replication/test_random_faults.py"
 MIXED_FAULTS = "tests/migration/test_mixed_faults.py"
 ROUND_TRIP = "tests/migration/test_round_trip.py"
-SWEEP = "tests/real/hostile/test_sweep.py"
 
-# build: targets of make. tests: arguments of pytest.
-Part = collections.namedtuple("Part", "variant build jobs tests")
+# Tests of real processes wait most of the time, so the parts that only compute run meanwhile, with the lowest priority. The parts that
+# measure processor time, or need all of it, run alone at the end.
+REAL, MEANWHILE, ALONE = "real", "meanwhile", "alone"
+# minutes: about how long the part takes if it has two cores to itself. build: targets of make. tests: arguments of pytest.
+Part = collections.namedtuple("Part", "queue minutes variant build jobs tests")
+OTHER_PARTS = [f"--ignore=tests/{folder}" for folder in "sim fuzz applications deploy model toolchain kubernetes".split()]
+# In each queue, the parts that have found the most bugs come first. A mend outdates all results, so a failure should come early.
 PARTS = {
-    "seeds": Part("opt", ["test-build"], 2, ["tests/sim/test_scenarios.py", "-m", "not soak"]),
-    "canaries": Part("opt", ["test-build"], 2, ["tests/sim", "-m", "soak"]),
-    "model": Part("opt", ["requirements"], 0, ["tests/model"]),
-    "fuzzers": Part("fuzz", ["fuzz-build"], 2, ["tests/fuzz"]),
-    "tsan": Part("tsan", ["tsan-build"], 2, ["tests", "-m", "tsan"]),
-    "asan": Part("asan", ["asan-build"], 3, ["tests/real", "-m", "not soak and not quiet"]),
-    "kafka": Part("opt", ["integration-build"], 2, ["tests", "-m", "kafka", "--ignore=tests/migration", "--ignore=tests/deploy"]),
-    "migration": Part("opt", ["integration-build"], 0, ["tests/migration", "-m", "soak", f"--ignore={MIXED_FAULTS}",
-                                                        f"--ignore={ROUND_TRIP}"]),
-    "round_trip": Part("opt", ["integration-build"], 0, [ROUND_TRIP, "-m", "soak"]),
-    "mixed": Part("opt", ["integration-build"], 0, [MIXED_FAULTS]),
-    "applications": Part("opt", ["integration-build"], 2, ["tests/applications", "-m", "soak and not kafka"]),
-    "deploy": Part("opt", ["integration-build", "dist"], 1, ["tests/deploy", "-m", "soak"]),
-    "kubernetes": Part("opt", ["integration-build", "image"], 0, ["tests/kubernetes", "-m", "soak"]),
-    "clang": Part("opt", ["requirements"], 0, ["tests/toolchain/test_clang.py"]),  # these two build for themselves
-    "arm64": Part("opt", ["requirements"], 2, ["tests/toolchain/test_arm64.py"]),
-    "analyzer": Part("opt", ["requirements"], 2, ["tests/toolchain/test_analyzer.py"]),
-    "faults": Part("opt", ["integration-build"], 0, [RANDOM_FAULTS, "-m", "soak"]),
-    "sweep": Part("opt", ["integration-build"], 0, [SWEEP, "-m", "soak"]),  # measures processor time: run nothing beside it
-    "long": Part("opt", ["integration-build"], 1, ["tests", "-m", "soak and not kafka", "--ignore=tests/sim", "--ignore=tests/fuzz",
-                                                   "--ignore=tests/applications", "--ignore=tests/deploy", "--ignore=tests/model",
-                                                   "--ignore=tests/toolchain", "--ignore=tests/kubernetes", f"--ignore={RANDOM_FAULTS}",
-                                                   f"--ignore={SWEEP}"]),
+    "faults": Part(REAL, 32, "opt", ["integration-build"], 0, [RANDOM_FAULTS, "-m", "soak"]),
+    "long": Part(REAL, 35, "opt", ["integration-build"], 1, ["tests", "-m", "soak and not kafka and not quiet", *OTHER_PARTS,
+                                                             f"--ignore={RANDOM_FAULTS}"]),
+    "mixed": Part(REAL, 32, "opt", ["integration-build"], 0, [MIXED_FAULTS]),
+    "kafka": Part(REAL, 20, "opt", ["integration-build"], 2, ["tests", "-m", "kafka", "--ignore=tests/migration", "--ignore=tests/deploy"]),
+    "fuzzers": Part(REAL, 30, "fuzz", ["fuzz-build"], 2, ["tests/fuzz"]),  # they run for a fixed time, so they need a normal priority
+    "migration": Part(REAL, 25, "opt", ["integration-build"], 0, ["tests/migration", "-m", "soak", f"--ignore={MIXED_FAULTS}",
+                                                                  f"--ignore={ROUND_TRIP}"]),
+    "tsan": Part(REAL, 12, "tsan", ["tsan-build"], 2, ["tests", "-m", "tsan"]),
+    "asan": Part(REAL, 20, "asan", ["asan-build"], 3, ["tests/real", "-m", "not soak and not quiet"]),
+    "applications": Part(REAL, 8, "opt", ["integration-build"], 2, ["tests/applications", "-m", "soak and not kafka"]),
+    "deploy": Part(REAL, 40, "opt", ["integration-build", "dist"], 1, ["tests/deploy", "-m", "soak"]),
+    "kubernetes": Part(REAL, 25, "opt", ["integration-build", "image"], 0, ["tests/kubernetes", "-m", "soak"]),
+
+    "seeds": Part(MEANWHILE, 50, "opt", ["test-build"], 2, ["tests/sim/test_scenarios.py", "-m", "not soak"]),
+    "canaries": Part(MEANWHILE, 25, "opt", ["test-build"], 2, ["tests/sim", "-m", "soak"]),
+    "analyzer": Part(MEANWHILE, 5, "opt", ["requirements"], 2, ["tests/toolchain/test_analyzer.py"]),
+    "arm64": Part(MEANWHILE, 30, "opt", ["requirements"], 2, ["tests/toolchain/test_arm64.py"]),  # this part and the next build for themselves
+    "clang": Part(MEANWHILE, 5, "opt", ["requirements"], 0, ["tests/toolchain/test_clang.py"]),
+    "model": Part(MEANWHILE, 5, "opt", ["requirements"], 0, ["tests/model"]),
+
+    "round_trip": Part(ALONE, 45, "opt", ["integration-build"], 0, [ROUND_TRIP, "-m", "soak"]),
+    "sweep": Part(ALONE, 20, "opt", ["integration-build"], 0, ["tests", "-m", "soak and quiet", "--ignore=tests/migration"]),
 }
+ONE_AT_A_TIME = threading.Lock()  # for make and for soak.md, which the queues share
 
 
 def run_part(part, progress, commit, end):
-    if subprocess.call(["make", "--no-print-directory", *part.build]) == 0:
-        subprocess.call([sys.executable, "-m", "pytest", "-q", "-n", str(part.jobs), "--dist=loadgroup", f"--progress={progress.path}",
-                         f"--commit={commit or ''}", f"--until={end}", *part.tests],
-                        env={**os.environ, **AMOUNTS, "V": part.variant, "FIRST": str(FIRST_SEED), "CI": ""}, stdin=subprocess.DEVNULL)
+    with ONE_AT_A_TIME:
+        if subprocess.call(["make", "--no-print-directory", *part.build]) != 0:
+            return
+    priority = ["nice", "-n", "19"] if part.queue == MEANWHILE else []
+    subprocess.call([*priority, sys.executable, "-m", "pytest", "-q", "-n", str(part.jobs), "--dist=loadgroup", f"--progress={progress.path}",
+                     f"--commit={commit or ''}", f"--until={end}", *part.tests],
+                    env={**os.environ, **AMOUNTS, "V": part.variant, "FIRST": str(FIRST_SEED), "CI": ""}, stdin=subprocess.DEVNULL)
+
+
+def run_queue(queue, parts, commit, end):
+    for name, progress in ((name, progress) for name, progress in parts.items() if PARTS[name].queue == queue):
+        if time.time() < end and not progress.is_finished():
+            began = time.time()
+            print(f"\n== {name} begins", flush=True)
+            run_part(PARTS[name], progress, commit, end)
+            print(f"\n== {name} has run for {(time.time() - began) / 60:.0f} minutes; alone it needs about {PARTS[name].minutes}", flush=True)
+        if commit and progress.is_finished():
+            with ONE_AT_A_TIME:
+                record(name, commit, progress)
 
 
 def record(name, commit, progress):
@@ -100,12 +121,11 @@ def main(minutes, only=""):
         shutil.rmtree(results, ignore_errors=True)
     results.mkdir(parents=True, exist_ok=True)
     parts = {name: Progress(results / f"{name}.jsonl") for name in names}
-    for name, progress in parts.items():
-        if time.time() < end and not progress.is_finished():
-            print(f"\n== {name}", flush=True)
-            run_part(PARTS[name], progress, commit, end)
-        if commit and progress.is_finished():
-            record(name, commit, progress)
+    meanwhile = threading.Thread(target=run_queue, args=(MEANWHILE, parts, commit, end), daemon=True)  # Ctrl-C ends it, too
+    meanwhile.start()
+    run_queue(REAL, parts, commit, end)
+    meanwhile.join()
+    run_queue(ALONE, parts, commit, end)
     return summarize(parts)
 
 

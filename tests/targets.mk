@@ -55,10 +55,14 @@ endif
 
 # The other steps of .ci/run.
 
-unit: ## the unit tests with sanitizers (ONLY=pattern)
+unit: ## the unit tests with sanitizers (ONLY=log: a folder or file of tests/unit, or else a part of a test's name)
+ifdef ONLY
+	@$(BUILD) V=asan chosen-unit-tests
+else
 	@$(BUILD) V=asan build/asan/unit build/asan/unit_uv
-	@# A program exits with 5 if none of its tests matches. That may be so for one of the two.
-	@build/asan/unit -j $(ONLY); first=$$?; build/asan/unit_uv $(ONLY); [[ $$first,$$? =~ ^(0,0|0,5|5,0)$$ ]]
+	build/asan/unit -j
+	build/asan/unit_uv
+endif
 
 sim: packages test-build ## simulated clusters: SEEDS=30 of each scenario, from FIRST=n (ONLY=scenario)
 	$(call pytest,$(CORES),not soak and not asan) tests/sim
@@ -109,6 +113,34 @@ tsan-build:
 FUZZ := $(patsubst tests/fuzz/fuzz_%.c,%,$(wildcard tests/fuzz/fuzz_*.c))
 fuzz-build:
 	@$(BUILD) V=fuzz CC=clang WERROR= $(foreach name,$(FUZZ),build/fuzz/fuzz_$(name) build/fuzz/canary_$(name))
+
+# `make unit ONLY=…` compiles the chosen files of tests, and the code that their folder of tests/unit needs. A folder without a row here
+# needs all code, because some of its tests run whole nodes.
+SIM_IO := tests/sim/io tests/sim/scenario.c tests/sim/tally.c
+NEEDS.proto := base proto $(GEN)/proto $(SIM_IO) tests/wire
+NEEDS.schema := base proto schema $(GEN)/file_descriptor.pb-c.c $(SIM_IO)
+NEEDS.metadata := $(NEEDS.proto) metadata
+NEEDS.log := base proto log $(GEN)/proto $(SIM_IO) metadata/batches.c broker/data/replica/repair/repair_rules.c
+NEEDS.sql := $(NEEDS.metadata) $(NEEDS.schema) sql $(GEN)/grammar.c tools/console tools/cli
+ifdef ONLY
+ALL_TEST_FILES := $(filter $(shell find tests/unit tests/unit_uv -name 'test_*.c'),$(UNIT_SRC) $(UNIT_UV_SRC))
+FILES_BY_PATH := $(filter $(addprefix tests/unit/,$(ONLY)/% $(ONLY) $(ONLY).c),$(ALL_TEST_FILES))
+CHOSEN := $(or $(FILES_BY_PATH),$(shell awk -F '[(), ]+' '/^TEST/ && index($$2 "/" $$3, "$(ONLY)") { print FILENAME; nextfile }' $(ALL_TEST_FILES)))
+CHOSEN_PATTERN := $(if $(FILES_BY_PATH),,$(ONLY))
+CHOSEN_FOLDERS := $(sort $(foreach file,$(filter tests/unit/%,$(CHOSEN)),$(word 3,$(subst /, ,$(file)))))
+NEEDED := $(foreach folder,$(CHOSEN_FOLDERS),$(if $(NEEDS.$(folder)),$(NEEDS.$(folder)) tests/unit/$(folder),everything))
+NEEDED_SRC := $(filter $(if $(filter everything,$(NEEDED)),%,$(NEEDED) $(NEEDED:=/%)), \
+	$(filter-out $(ALL_TEST_FILES),$(UNIT_SRC)) $(SIM_SRC) $(LIB_SRC) $(GEN_SRC))
+# A thin archive, from which the linker takes only what the tests call.
+$(B)/chosen_unit: $(call obj,$(filter tests/unit/%,$(CHOSEN)) tests/check.c $(NEEDED_SRC)) $(if $(filter everything,$(NEEDED)),$(RAFT_OBJ))
+	@rm -f $@.a && $(AR) rcsT $@.a $(filter-out $(call obj,$(CHOSEN) tests/check.c),$^)
+	@echo "  ld $@"; $(CC) $(ALL_LDFLAGS) $(filter $(call obj,$(CHOSEN) tests/check.c),$^) $@.a -o $@ $(LIBS)
+chosen-unit-tests: $(if $(CHOSEN_FOLDERS),$(B)/chosen_unit) $(if $(filter tests/unit_uv/%,$(CHOSEN)),$(B)/unit_uv)
+	@$(if $^,,echo 'ONLY=$(ONLY) is no folder or file of tests/unit, and no test has it in its name.' >&2; false)
+	$(if $(filter %/chosen_unit,$^),$(B)/chosen_unit -j $(CHOSEN_PATTERN))
+	$(if $(filter %/unit_uv,$^),$(B)/unit_uv $(CHOSEN_PATTERN))
+.PHONY: $(B)/chosen_unit chosen-unit-tests
+endif
 
 $(B)/schema_probe: $(call obj,tests/schemas/probe.c $(UV_SRC)) $(LIB)
 	$(CC) $(ALL_LDFLAGS) $^ -o $@ $(LIBS)

@@ -71,8 +71,9 @@ SIM_SRC := $(call sources,tests/sim tests/wire ! -path tests/sim/main.c)
 UNIT_SRC := $(call sources,tests/unit) $(GEN)/newer.pb-c.c
 UNIT_UV_SRC := $(call sources,tests/unit_uv)
 CONSOLE_SRC := $(sort $(wildcard tools/console/program/*.c))
-GEN_SRC := $(GEN)/proto_gen.c $(GEN)/quorum.pb-c.c $(GEN)/otlp.pb-c.c $(GEN)/file_descriptor.pb-c.c $(GEN)/grammar.c
-GEN_STAMP := $(GEN)/.done
+GEN_SRC := $(GEN)/proto/tables.c $(GEN)/quorum.pb-c.c $(GEN)/otlp.pb-c.c $(GEN)/file_descriptor.pb-c.c $(GEN)/grammar.c
+# What must exist before anything is compiled.
+GENERATED = $(addprefix $(GEN)/,proto.stamp config.stamp quorum.pb-c.h otlp.pb-c.h file_descriptor.pb-c.h) $(RAFT_HEADER)
 
 obj = $(patsubst %.c,$(B)/%.o,$(1))
 LIB := $(B)/libweir.a
@@ -86,17 +87,23 @@ include $(TARGET_FILES)
 requirements:
 	@$(REQUIRE)
 
-$(GEN_STAMP): proto/gen.py $(wildcard proto/schema/*.msg proto/records/*.msg) | $(GEN)/quorum.pb-c.h $(GEN)/otlp.pb-c.h \
-		$(GEN)/file_descriptor.pb-c.h $(RAFT_HEADER)
-	@mkdir -p $(GEN)
+# These generators run after each edit of their input, but rewrite only the files whose contents change. A stamp says when a generator
+# has run, and the empty recipe makes make look at a file's time again. So an edit recompiles only what includes a changed file.
+$(GEN)/proto.stamp: proto/gen.py $(wildcard proto/schema/*.msg proto/records/*.msg) | requirements
 	python3 proto/gen.py --out $(GEN) proto/schema proto/records
 	@touch $@
-$(GEN)/proto_gen.c: $(GEN_STAMP)
+$(GEN)/proto/%: $(GEN)/proto.stamp ;
+# The names of the settings without the rest of their rows, which only config/rows.c needs.
+$(GEN)/config.stamp: config/config.def
+	@mkdir -p $(GEN)/config
+	@sed -nE 's/^BROKER\((\w+),.*/C_\1,/p; s/^(T|G|M)(OPIC|ROUP|ETRICS)\((\w+),.*/\1_\3,/p' $< >$@
+	@cmp -s $@ $(GEN)/config/ids.inc || cp $@ $(GEN)/config/ids.inc
+$(GEN)/config/ids.inc: $(GEN)/config.stamp ;
 vpath %.proto proto schema/protobuf tests/unit/quorum
 $(GEN)/%.pb-c.c $(GEN)/%.pb-c.h: %.proto | requirements
 	@mkdir -p $(GEN)
 	protoc-c --proto_path=$(<D) --c_out=$(GEN) $<
-.SECONDARY: $(GEN)/quorum.pb-c.c $(GEN)/otlp.pb-c.c $(GEN)/file_descriptor.pb-c.c $(GEN)/newer.pb-c.c
+.SECONDARY: $(GEN)/proto/tables.c $(GEN)/quorum.pb-c.c $(GEN)/otlp.pb-c.c $(GEN)/file_descriptor.pb-c.c $(GEN)/newer.pb-c.c
 $(B)/tests/unit/quorum/test_message_format.o: $(GEN)/newer.pb-c.h
 # lemon also writes grammar.h, and writes both even if the grammar has conflicts.
 $(GEN)/grammar.c: sql/syntax/grammar.y | requirements
@@ -111,7 +118,7 @@ $(GEN)/google_protobuf.txt: | requirements
 	@mv $@.new $@
 $(B)/schema/protobuf/format.o: $(GEN)/google_protobuf.txt schema/protobuf/built_in.txt schema/protobuf/standard_options.proto
 
-$(B)/%.o: %.c $(GEN_STAMP)
+$(B)/%.o: %.c | $(GENERATED)
 	@mkdir -p $(@D)
 	@echo "  cc $<"; $(CC) $(ALL_CFLAGS) -MD -MP -c $< -o $@
 # These compute with numbers that come from brokers. An absurd number may give an absurd result, but no undefined behaviour.
@@ -119,7 +126,7 @@ $(B)/tools/%.o $(B)/sql/%.o $(B)/cluster/%.o: ALL_CFLAGS += -fwrapv
 $(B)/broker/monitor/page.o: $(wildcard broker/monitor/page.*)
 $(B)/net/http/page_css.o: net/http/page.css
 $(B)/tools/ui/files.o: $(wildcard tools/ui/page/*)
-$(B)/build/gen/%.o: $(GEN)/%.c $(GEN_STAMP)
+$(B)/build/gen/%.o: $(GEN)/%.c | $(GENERATED)
 	@mkdir -p $(@D)
 	@echo "  cc $<"; $(CC) $(ALL_CFLAGS) -Wno-error -w -MD -MP -c $< -o $@
 
@@ -135,7 +142,7 @@ $(B)/unit: $(call obj,$(UNIT_SRC) $(SIM_SRC) tests/check.c) $(LIB)
 # tests/unit/config/setting_reads.c sees the calls of these functions.
 WRAPPED := config_int config_bool config_double config_str config_list config_listener_value image_config \
 	setting_int setting_bool setting_double setting_str setting_list
-$(B)/unit: LIBS += $(SQL_LIBS) $(WRAPPED:%=-Wl,--wrap=%)
+$(B)/unit $(B)/chosen_unit: LIBS += $(SQL_LIBS) $(WRAPPED:%=-Wl,--wrap=%)
 $(B)/unit_uv: $(call obj,$(UNIT_UV_SRC) $(UV_SRC) tests/check.c) $(LIB)
 	@echo "  ld $@"; $(CC) $(ALL_LDFLAGS) $^ -o $@ $(LIBS)
 $(B)/sim: $(call obj,tests/sim/main.c $(SIM_SRC)) $(LIB)
@@ -144,7 +151,7 @@ $(B)/sim: $(call obj,tests/sim/main.c $(SIM_SRC)) $(LIB)
 -include $(shell find $(B) -type f -name '*.d' 2>/dev/null)
 
 ALL_SRC = $(call sources,$(PRODUCT) tests)
-compile_commands.json: $(GEN_STAMP) $(GEN)/grammar.c $(GEN)/google_protobuf.txt $(GEN)/newer.pb-c.h ## how each file is compiled, for editors
+compile_commands.json: $(GENERATED) $(GEN)/grammar.c $(GEN)/google_protobuf.txt $(GEN)/newer.pb-c.h ## how each file is compiled, for editors
 	@printf '%s\n' $(ALL_SRC) | python3 -c 'import json, os, sys; json.dump([{"directory": os.getcwd(), "file": file, \
 		"arguments": [*sys.argv[1:], "-c", file]} for file in sys.stdin.read().split()], sys.stdout, indent=1)' $(CC) $(ALL_CFLAGS) >$@
 

@@ -4,7 +4,7 @@
  * Memory: from the arena that is given. A status points into its bytes. */
 #pragma once
 #include "cluster/view.h"
-#include <proto_gen.h>
+#include "proto/schema/BalancerStatus.h"
 
 /* NULL: the bytes are empty or malformed. */
 const struct BalancerStatus *balancer_status_decode(struct arena *a, struct slice bytes);

@@ -4,7 +4,7 @@
 #include "base/text/text.h"
 #include "base/text/units.h"
 #include "cluster/balancer_status.h"
-#include "proto_gen.h"
+#include "proto/schema/NodeStatus.h"
 
 enum {
     NAMED_MAX = 5,       /* subjects that a sentence names */

@@ -2,7 +2,7 @@
 #include "cluster/findings.h"
 #include "metadata/election/election.h"
 #include "metadata/topic_name.h"
-#include <proto_gen.h>
+#include "proto/wire.h"
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -8,6 +8,9 @@
 #include "base/containers/vector.h"
 #include "metadata/program.h"
 #include "metadata/record.h"
+#include "proto/schema/BalancerStatus.h"
+#include "proto/schema/DescribeLogDirs.h"
+#include "proto/schema/NodeStatus.h"
 
 struct BalancerStatus;
 struct DescribeLogDirsResponse;

@@ -38,17 +38,10 @@ enum config_source {
 enum config_importance { CONFIG_HIGH, CONFIG_MEDIUM, CONFIG_LOW };
 enum config_update { CONFIG_READ_ONLY, CONFIG_PER_BROKER, CONFIG_CLUSTER_WIDE, CONFIG_DYNAMIC };
 
-/* A setting's number: C_num_partitions, T_retention_ms, G_consumer_session_timeout_ms, M_interval_ms. */
+/* A setting's number: C_num_partitions, T_retention_ms, G_consumer_session_timeout_ms, M_interval_ms.
+ * The Makefile takes the names from config.def. */
 enum config_id {
-#define BROKER(id, ...)  C_##id,
-#define TOPIC(id, ...)   T_##id,
-#define GROUP(id, ...)   G_##id,
-#define METRICS(id, ...) M_##id,
-#include "config/config.def"
-#undef BROKER
-#undef TOPIC
-#undef GROUP
-#undef METRICS
+#include "config/ids.inc"
     CONFIG_COUNT
 };
 

@@ -11,6 +11,7 @@
 #include "base/text/ip.h"
 #include "metadata/pmap.h"
 #include "metadata/record.h"
+#include "proto/records/AccessControlEntryRecord.h"
 
 /* Kafka's numbers. */
 enum acl_operation {

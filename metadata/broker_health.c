@@ -1,7 +1,7 @@
 #include "metadata/broker_health.h"
 #include "metadata/decide/decide.h"
 #include "proto/order.h"
-#include "proto_gen.h"
+#include "proto/wire.h"
 #include <stdlib.h>
 
 enum { CUTS_MAX = 1000 }; /* in one heartbeat */

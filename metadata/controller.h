@@ -30,6 +30,10 @@
 #include "metadata/features.h"
 #include "metadata/image.h"
 #include "metadata/quota.h"
+#include "proto/records/UserScramCredentialRecord.h"
+#include "proto/schema/BrokerHeartbeat.h"
+#include "proto/schema/BrokerRegistration.h"
+#include "proto/schema/UpdateFeatures.h"
 
 enum { CTL_FLIGHT_MAX = 4, CTL_BATCH_MAX = 1000, CTL_STEP_MAX = 300, CTL_BATCH_BYTES = 1 << 20 };
 

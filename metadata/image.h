@@ -28,6 +28,8 @@
 #include "metadata/features.h"
 #include "metadata/pmap.h"
 #include "metadata/record.h"
+#include "proto/records/DelegationTokenRecord.h"
+#include "proto/records/UserScramCredentialRecord.h"
 
 /* The resources that own settings, by Kafka's numbers. */
 enum config_resource {

@@ -2,7 +2,7 @@
 #include "base/text/text.h"
 #include "metadata/features.h"
 #include "metadata/image.h"
-#include "proto_gen.h"
+#include "proto/wire.h"
 
 const char *node_program_name(enum node_program p)
 {

@@ -1,8 +1,15 @@
 #include "metadata/record.h"
 #include "base/check.h"
 #include "metadata/features.h"
+#include "proto/records/BrokerRegistrationChangeRecord.h"
+#include "proto/records/ClientQuotaRecord.h"
+#include "proto/records/FenceBrokerRecord.h"
+#include "proto/records/PartitionChangeRecord.h"
+#include "proto/records/PartitionRecord.h"
+#include "proto/records/RegisterBrokerRecord.h"
+#include "proto/records/RegisterControllerRecord.h"
+#include "proto/records/UnfenceBrokerRecord.h"
 #include "proto/varint.h"
-#include "proto_gen.h"
 
 /* For the rows CONVERTED of record.def: write_…() fills a message from our struct, and read_…() does the reverse. The message
  * points into the struct. write_…() returns the oldest version that holds the content; read_…() returns false if the arena is full. */

@@ -3,7 +3,8 @@
 #include "metadata/batches.h"
 #include "metadata/image_check.h"
 #include "proto/bigend.h"
-#include "proto_gen.h"
+#include "proto/schema/SnapshotFooterRecord.h"
+#include "proto/schema/SnapshotHeaderRecord.h"
 
 void snapshot_start(struct snapshot_writer *w, struct heap *h, const struct image *i,
                     const struct voters *voters)

@@ -1,6 +1,9 @@
 #include "metadata/token.h"
 #include "base/crypto/crypto.h"
 #include "metadata/decide/decide.h"
+#include "proto/schema/CreateDelegationToken.h"
+#include "proto/schema/ExpireDelegationToken.h"
+#include "proto/schema/RenewDelegationToken.h"
 
 struct slice token_hmac(struct slice key, struct slice id, uint8_t to[TOKEN_HMAC_BYTES])
 {

@@ -7,6 +7,7 @@
 #include "base/containers/map.h"
 #include "metadata/acl.h"
 #include "metadata/controller.h"
+#include "proto/records/DelegationTokenRecord.h"
 
 enum {
     TOKEN_HMAC_BYTES = 64,

@@ -3,7 +3,9 @@
 #include "base/compression/codec.h"
 #include "base/text/text.h"
 #include "metadata/image.h"
-#include "proto_gen.h"
+#include "proto/schema/KRaftVersionRecord.h"
+#include "proto/schema/LeaderChangeMessage.h"
+#include "proto/schema/VotersRecord.h"
 
 enum { KRAFT_VERSION_MAX = 1, ADDED_BIT = 1 << 30 };
 

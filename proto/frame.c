@@ -2,7 +2,8 @@
  * versions. */
 #include "proto/bigend.h"
 #include "proto/field.h"
-#include "proto_gen.h"
+#include "proto/schema/RequestHeader.h"
+#include "proto/schema/ResponseHeader.h"
 
 enum { HEADER_ELEMENTS_MAX = 1000 }; /* the longest client id, and tagged fields */
 

@@ -1,7 +1,10 @@
 #include "quorum/formatted.h"
 #include "base/check.h"
 #include "base/whole_file.h"
-#include "proto_gen.h"
+#include "proto/schema/KRaftVersionRecord.h"
+#include "proto/schema/SnapshotFooterRecord.h"
+#include "proto/schema/SnapshotHeaderRecord.h"
+#include "proto/schema/VotersRecord.h"
 #include "quorum/metadata_snapshot.h"
 
 enum { BYTES_MAX = 1 << 20 };

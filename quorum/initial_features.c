@@ -3,6 +3,7 @@
 #include "metadata/image_check.h"
 #include "metadata/snapshot.h"
 #include "metadata/topic_name.h"
+#include "proto/records/UserScramCredentialRecord.h"
 
 #define NAME "bootstrap.checkpoint"
 enum { BYTES_MAX = 1 << 20 };

@@ -1,6 +1,6 @@
 #include "quorum/metadata_messages.h"
 #include "proto/batch.h"
-#include "proto_gen.h"
+#include "proto/wire.h"
 
 struct FetchRequest *metadata_fetch_request(struct arena *a, const struct metadata_reader *reader,
                                             int64_t offset, int32_t epoch, int32_t max_bytes)

@@ -5,6 +5,8 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "metadata/topic_name.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/FetchSnapshot.h"
 #include "proto/uuid.h"
 #include "quorum/quorum.h"
 

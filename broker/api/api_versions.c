@@ -9,7 +9,7 @@
 #include "broker/control/controller/control.h"
 #include "broker/peer/leader_apis.h"
 #include "broker/request/net.h"
-#include <proto_gen.h>
+#include "proto/schema/ApiVersions.h"
 
 static bool is_letter_or_digit(uint8_t c)
 {

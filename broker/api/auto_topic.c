@@ -7,7 +7,8 @@
 #include "broker/request/client_log.h"
 #include "broker/services/registry/state/registry_coordinator.h"
 #include "metadata/topic_name.h"
-#include "proto_gen.h"
+#include "proto/keys.h"
+#include "proto/wire.h"
 
 enum { CREATE_TOPICS_VERSION = 7, SETTINGS_MAX = 5, WAIT_MS = 1000 };
 

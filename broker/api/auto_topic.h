@@ -11,6 +11,7 @@
 #pragma once
 #include "base/err.h"
 #include "broker/request/request.h"
+#include "proto/schema/CreateTopics.h"
 
 struct CreateTopicsRequest_CreatableTopic;
 struct auto_topics;

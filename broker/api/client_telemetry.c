@@ -9,7 +9,8 @@
 #include "broker/api/handlers.h"
 #include "broker/monitor/monitor.h"
 #include "broker/services/telemetry/telemetry.h"
-#include <proto_gen.h>
+#include "proto/schema/GetTelemetrySubscriptions.h"
+#include "proto/schema/PushTelemetry.h"
 
 struct telemetry_call {
     struct unpack_job job;

@@ -7,7 +7,7 @@
 #include "broker/node/node.h"
 #include "broker/services/registry/registry_port.h"
 #include "metadata/features.h"
-#include "proto_gen.h"
+#include "proto/schema/DescribeCluster.h"
 
 static const struct endpoint *endpoint_named(const struct endpoint *v, int32_t n, struct slice listener)
 {

@@ -6,7 +6,7 @@
 #include "broker/request/long_response.h"
 #include "broker/services/coordinator/coordinator.h"
 #include "broker/services/share/state/share_entry.h"
-#include "proto_gen.h"
+#include "proto/schema/FindCoordinator.h"
 
 enum key_type { KEY_GROUP, KEY_TRANSACTION, KEY_SHARE };
 

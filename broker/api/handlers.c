@@ -1,7 +1,7 @@
 /* The table of all served requests, generated from handlers.def. */
 #include "broker/api/handlers.h"
 #include "broker/node/node.h"
-#include <proto_gen.h>
+#include "proto/all_messages.h"
 
 #define HANDLER(name, where, what, function)                                                                 \
     {.key = API_##name,                                                                                      \

@@ -1,6 +1,7 @@
 /* Handles Metadata requests: brokers, with their addresses on the request's listener, and topics. Topics are
  * encoded in steps, and equal requests for all topics share the encoded list (request/long_response.h). If a broker
  * has just died, the response waits for the election of new leaders (node/lost_brokers.h). */
+#include "proto/schema/Metadata.h"
 #include "base/check.h"
 #include "base/containers/map.h"
 #include "broker/api/auto_topic.h"
@@ -11,7 +12,6 @@
 #include "broker/node/node.h"
 #include "broker/request/long_response.h"
 #include "metadata/topic_name.h"
-#include "proto_gen.h"
 
 enum { TOPIC_IDS_FROM = 12 }; /* versions 10 and 11 have the field, but only names count there */
 

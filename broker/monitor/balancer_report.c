@@ -2,7 +2,7 @@
 #include "broker/control/balancer/state.h"
 #include "broker/control/controller/control.h"
 #include "metadata/balancing.h"
-#include <proto_gen.h>
+#include "proto/schema/BalancerStatus.h"
 
 static const char *const mode_names[] = {
     [BALANCER_OFF] = "off", [BALANCER_PROPOSE] = "propose", [BALANCER_ON] = "on"};

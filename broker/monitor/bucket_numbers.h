@@ -2,6 +2,7 @@
 #pragma once
 #include "broker/node/bucket_health.h"
 #include "bucket/store/bucket.h"
+#include "proto/schema/NodeStatus.h"
 
 struct NodeStatusResponse;
 

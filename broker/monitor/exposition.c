@@ -2,8 +2,8 @@
 #include "base/text/prometheus.h"
 #include "base/text/text.h"
 #include "base/version.h"
+#include "proto/keys.h"
 #include "proto/wire.h"
-#include "proto_gen.h"
 #include <inttypes.h>
 #include <math.h>
 #include <stdio.h>

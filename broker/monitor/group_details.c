@@ -2,7 +2,12 @@
 #include "base/call.h"
 #include "base/text/text.h"
 #include "broker/monitor/status.h"
-#include <proto_gen.h>
+#include "proto/schema/ConsumerGroupDescribe.h"
+#include "proto/schema/ConsumerProtocolAssignment.h"
+#include "proto/schema/DescribeGroups.h"
+#include "proto/schema/DescribeShareGroupOffsets.h"
+#include "proto/schema/ShareGroupDescribe.h"
+#include "proto/schema/StreamsGroupDescribe.h"
 #include <stdlib.h>
 
 enum { DESCRIBE_MS = 1000 };

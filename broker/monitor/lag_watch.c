@@ -1,7 +1,7 @@
 #include "broker/monitor/lag_watch.h"
 #include "base/call.h"
 #include "cluster/findings.h"
-#include <proto_gen.h>
+#include "proto/wire.h"
 
 /* Of one group in one topic. */
 struct lag_history {

@@ -10,6 +10,7 @@
  * Memory: the history of at most LAG_HISTORIES_MAX pairs of a group and a topic; the oldest groups come first. */
 #pragma once
 #include "broker/monitor/group_lag.h"
+#include "proto/schema/NodeStatus.h"
 
 enum { LAG_SAMPLE_MS = 15000, LAG_SAMPLES = 5, LAG_HISTORIES_MAX = 1000 };
 

@@ -10,7 +10,8 @@
 #include "broker/monitor/page.h"
 #include "broker/monitor/port.h"
 #include "broker/monitor/status.h"
-#include <proto_gen.h>
+#include "proto/schema/DescribeLogDirs.h"
+#include "proto/schema/NodeStatus.h"
 #include <strings.h>
 
 #define TEXT_JSON    "application/json; charset=utf-8"

@@ -3,7 +3,7 @@
 #pragma once
 #include "broker/monitor/collect.h"
 #include "broker/monitor/group_details.h"
-#include <proto_gen.h>
+#include "proto/schema/NodeStatus.h"
 
 struct node_report {
     const struct NodeStatusRequest *in;

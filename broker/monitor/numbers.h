@@ -11,6 +11,7 @@
 #include "broker/services/share/leader/share_counts.h"
 #include "broker/services/telemetry/telemetry.h"
 #include "metadata/image.h"
+#include "proto/schema/BalancerStatus.h"
 #include "quorum/quorum.h"
 
 /* A replica of this broker. */

@@ -6,7 +6,7 @@
 #include "cluster/diagnosis.h"
 #include "cluster/image_view.h"
 #include "config/settings.h"
-#include <proto_gen.h>
+#include "proto/schema/BalancerStatus.h"
 
 enum { PROTOCOL_PLAINTEXT = 0 }; /* of struct endpoint */
 

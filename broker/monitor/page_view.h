@@ -3,6 +3,7 @@
 #pragma once
 #include "broker/monitor/numbers.h"
 #include "cluster/view.h"
+#include "proto/schema/NodeStatus.h"
 
 /* A node's response to NodeStatus. */
 struct node_response {

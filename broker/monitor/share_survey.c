@@ -3,7 +3,7 @@
 #include "broker/monitor/group_lag.h"
 #include "broker/services/share/leader/shares.h"
 #include "cluster/findings.h"
-#include <proto_gen.h>
+#include "proto/schema/ListGroups.h"
 #include <stdlib.h>
 
 enum { STEP_PARTITIONS = 400, RESPONSE_MAX = 16 << 20 };

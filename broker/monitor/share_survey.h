@@ -9,6 +9,7 @@
 #pragma once
 #include "broker/monitor/numbers.h"
 #include "broker/peer/channel.h"
+#include "proto/schema/DescribeShareGroupOffsets.h"
 
 enum {
     SHARE_SURVEY_GROUPS_MAX = 1000, /* whose lag is measured */

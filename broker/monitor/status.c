@@ -6,7 +6,7 @@
 #include "cluster/diagnosis.h"
 #include "config/topic_config.h"
 #include "metadata/program.h"
-#include <proto_gen.h>
+#include "proto/schema/BalancerStatus.h"
 #include <stdlib.h>
 
 void status_write_short(struct json *j, const char *name, struct slice text)

@@ -25,6 +25,8 @@
 #include "broker/monitor/cluster_health.h"
 #include "broker/monitor/page_view.h"
 #include "cluster/findings.h"
+#include "proto/schema/DescribeLogDirs.h"
+#include "proto/schema/NodeStatus.h"
 
 enum { STATUS_TOPICS_MAX = 500, STATUS_MOVES_MAX = 50, STATUS_GROUPS_MAX = 500, STATUS_GROUP_TOPICS_MAX = 4 };
 enum { STATUS_PARTITIONS_MAX = 100, STATUS_CLIENTS_MAX = 200, STATUS_TEXT_MAX = 256 };

@@ -5,6 +5,7 @@
 #include "base/containers/list.h"
 #include "broker/node/partition_id.h"
 #include "metadata/election/election.h"
+#include "proto/schema/AlterTier.h"
 
 /* The common header of all reports. */
 struct report {

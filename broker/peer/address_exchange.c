@@ -1,7 +1,7 @@
 #include "broker/peer/address_exchange.h"
 #include "broker/peer/channel.h"
 #include "net/seen_addresses.h"
-#include "proto_gen.h"
+#include "proto/schema/NodeAddresses.h"
 
 enum { EVERY_MS = 500, CALL_MS = 2000, JUST_STARTED_MS = 120000, QUERIES_MAX = 16 };
 

@@ -20,6 +20,7 @@
  *         channels_disconnect_broker(). client.h has the others. */
 #pragma once
 #include "broker/peer/dial.h"
+#include "proto/schema/ApiVersions.h"
 
 struct channel;
 

@@ -5,6 +5,7 @@
 #include "broker/peer/user_channels.h"
 #include "metadata/program.h"
 #include "net/backoff.h"
+#include "proto/schema/ApiVersions.h"
 
 struct controller_channel {
     struct node *node;

@@ -1,7 +1,7 @@
 #include "broker/peer/end_offsets.h"
 #include "base/call.h"
 #include "broker/node/node.h"
-#include <proto_gen.h>
+#include "proto/schema/ListOffsets.h"
 
 enum { LATEST = -1 };
 

@@ -2,7 +2,7 @@
 #include "broker/node/node.h"
 #include "broker/request/net.h"
 #include "broker/request/request.h"
-#include "proto_gen.h"
+#include "proto/wire.h"
 
 struct entry {
     int32_t controller;

@@ -14,6 +14,7 @@
  *          sends one message to each loop of node.net. */
 #pragma once
 #include "broker/node/node.h"
+#include "proto/schema/ApiVersions.h"
 
 struct ApiVersionsResponse;
 struct leader_apis;

@@ -14,7 +14,8 @@
 #include "broker/request/audit.h"
 #include "broker/request/internal.h"
 #include "proto/field.h"
-#include "proto_gen.h"
+#include "proto/keys.h"
+#include "proto/wire.h"
 #include <stdio.h>
 
 enum { WHO_MAX = CLIENT_NAME_MAX + 64, DETAILS_LINE_MAX = 560 };

@@ -14,7 +14,8 @@
 #include "broker/request/internal.h"
 #include "metadata/token.h"
 #include "proto/bigend.h"
-#include "proto_gen.h"
+#include "proto/schema/SaslAuthenticate.h"
+#include "proto/schema/SaslHandshake.h"
 
 enum {
     LOGIN_SLOTS = 2000,

@@ -12,7 +12,8 @@
 #include "base/text/text.h"
 #include "broker/request/internal.h"
 #include "proto/bigend.h"
-#include "proto_gen.h"
+#include "proto/keys.h"
+#include "proto/wire.h"
 
 static void assert_conn_invariants(const struct conn *c)
 {

@@ -2,7 +2,7 @@
 #include "broker/request/internal.h"
 #include "metadata/quota.h"
 #include "proto/field.h"
-#include <proto_gen.h>
+#include "proto/schema/ApiVersions.h"
 
 /* A heartbeat's lists are short (log_reports.h), and its loop also serves Raft. */
 static int64_t elements_max(const struct net_request *q)

@@ -14,7 +14,8 @@
 #include "broker/node/partition_id.h"
 #include "broker/request/internal.h"
 #include "proto/bigend.h"
-#include "proto_gen.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/FetchSnapshot.h"
 
 enum { MOVE_RETRY_NS = NS_PER_MS };
 

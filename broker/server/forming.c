@@ -8,6 +8,7 @@
 #include "broker/peer/channel.h"
 #include "broker/server/server_internal.h"
 #include "net/client/client_security.h"
+#include "proto/schema/NodeIdentity.h"
 #include <stdio.h>
 
 enum { POLL_MS = 300, RESPONSE_TIMEOUT_MS = 2000, QUIET_MS = 1000, REMIND_MS = 10000, START_MORE_S = 60 };

@@ -2,6 +2,8 @@
 #include "broker/control/controller/controller_tasks.h"
 #include "broker/control/registration/log_reports.h"
 #include "broker/server/server_internal.h"
+#include "proto/schema/BrokerRegistration.h"
+#include "proto/schema/ControllerRegistration.h"
 
 static uint16_t advertised_port_of(const struct listener_open *o)
 {

@@ -22,7 +22,8 @@
 #include "broker/request/net.h"
 #include "broker/server/server.h"
 #include "broker/services/registry/registry_port.h"
-#include "proto_gen.h"
+#include "proto/schema/BrokerRegistration.h"
+#include "proto/schema/ControllerRegistration.h"
 
 enum {
     LISTENERS_MAX = 16,

@@ -2,6 +2,7 @@
  * what it has. So a log is continued only if a restore has written its last batch below the goal. Tiered topics need no check, because
  * Kafka can't run in their cluster. */
 #include "bucket/restore/internal.h"
+#include "proto/schema/ReadReplica.h"
 
 static bool refuse_log(struct restore *r, const struct restored_partition *p)
 {

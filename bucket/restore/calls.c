@@ -1,5 +1,6 @@
 /* A restore's errors and progress, and its requests with their retries. */
 #include "bucket/restore/internal.h"
+#include "proto/schema/RestoreMetadata.h"
 #include <stdarg.h>
 #include <stdio.h>
 

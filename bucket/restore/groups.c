@@ -2,6 +2,12 @@
  * rewinds nobody, and isn't refused by the members that have joined since. Offsets get no leader epoch, because the old ones are gone. */
 #include "base/containers/map.h"
 #include "bucket/restore/internal.h"
+#include "proto/schema/AlterShareGroupOffsets.h"
+#include "proto/schema/DescribeShareGroupOffsets.h"
+#include "proto/schema/FindCoordinator.h"
+#include "proto/schema/ListGroups.h"
+#include "proto/schema/OffsetCommit.h"
+#include "proto/schema/OffsetFetch.h"
 
 enum { COMMITS_AT_ONCE = 64, COMMIT_OFFSETS_MAX = 200 };
 

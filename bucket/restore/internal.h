@@ -15,7 +15,10 @@
 #include "base/text/text.h"
 #include "bucket/restore/restore.h"
 #include "config/topic_config.h"
-#include "proto_gen.h"
+#include "proto/schema/CreateAcls.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
+#include "proto/schema/RestoreMetadata.h"
+#include "proto/schema/UpdateFeatures.h"
 
 enum { RECORD_BYTES_MAX = 128 << 20 }; /* unpacked; Produce takes no larger batch */
 

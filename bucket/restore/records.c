@@ -2,6 +2,7 @@
  * records meanwhile waits for the next pass. The work is done when one round of questions finds all partitions complete. */
 #include "bucket/restore/internal.h"
 #include "log/producers/producers.h"
+#include "proto/schema/RestoreRecords.h"
 
 enum { REQUEST_BYTES = 2 << 20, REQUEST_PARTITIONS = 500, LEADER_REQUESTS = 4 };
 enum { FILLER_OFFSETS = 1 << 30, FILLERS_MAX = 1 << 16 };

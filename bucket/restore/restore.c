@@ -2,6 +2,10 @@
 #include "bucket/format/snapshot.h"
 #include "bucket/restore/internal.h"
 #include "metadata/acl_settings.h"
+#include "proto/schema/DescribeCluster.h"
+#include "proto/schema/DescribeConfigs.h"
+#include "proto/schema/RestoreMetadata.h"
+#include "proto/schema/RestoreRecords.h"
 
 struct restore *restore_new(const struct restore_options *options)
 {

@@ -3,6 +3,10 @@
 #include "base/containers/map.h"
 #include "bucket/restore/internal.h"
 #include "log/producers/marker.h"
+#include "proto/records/LegacyOffsetCommit.h"
+#include "proto/records/OffsetCommit.h"
+#include "proto/records/ShareSnapshot.h"
+#include "proto/records/ShareUpdate.h"
 #include <stdlib.h>
 
 #define OFFSETS_TOPIC "__consumer_offsets"

@@ -1,6 +1,9 @@
 /* _schemas is restored as any topic, and gets one more record. The old registry may have handed out ids after the point, and copies of
  * records with those may survive somewhere. So new ids continue after a gap. broker/services/registry/state/records.c has the format. */
 #include "bucket/restore/internal.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/RestoreMetadata.h"
+#include "proto/schema/RestoreRecords.h"
 #include "schema/work.h"
 
 #define OWNERSHIP_KEY "{\"keytype\":\"NOOP\",\"subject\":\"weir\",\"magic\":0}"

@@ -3,6 +3,15 @@
 #include "bucket/restore/internal.h"
 #include "metadata/balancing.h"
 #include "metadata/kinds/tiers.h"
+#include "proto/records/AccessControlEntryRecord.h"
+#include "proto/records/UserScramCredentialRecord.h"
+#include "proto/schema/AlterClientQuotas.h"
+#include "proto/schema/ApiVersions.h"
+#include "proto/schema/CreateAcls.h"
+#include "proto/schema/DescribeUserScramCredentials.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
+#include "proto/schema/RestoreMetadata.h"
+#include "proto/schema/UpdateFeatures.h"
 
 enum { FEATURE_UPGRADE = 1, TIMEOUT_MS = 30000 };
 

@@ -1,6 +1,7 @@
 /* Tiered records stay in the bucket. Their objects are copied into the cluster's own folder, and each partition gets a new catalog and a
  * tier record, at whose end its replicas begin. Nothing is swept meanwhile, because the topic has restore.point. */
 #include "bucket/restore/internal.h"
+#include "proto/schema/AlterTier.h"
 
 /* One thread's share of a partition: each n-th run. The first lane also writes the catalog. */
 struct lane {

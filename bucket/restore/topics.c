@@ -3,6 +3,7 @@
 #include "bucket/restore/internal.h"
 #include "metadata/kinds/tiers.h"
 #include "metadata/topic_name.h"
+#include "proto/schema/RestoreMetadata.h"
 #include <stdlib.h>
 
 enum { REQUEST_PARTITIONS = 5000, NAMES_SHOWN = 5 };

@@ -1,6 +1,8 @@
 /* Decides CreateAcls and DeleteAcls with Kafka's rules and messages. */
 #include "metadata/decide/decide.h"
-#include "proto_gen.h"
+#include "proto/records/AccessControlEntryRecord.h"
+#include "proto/schema/CreateAcls.h"
+#include "proto/schema/DeleteAcls.h"
 
 enum { COMPARED_PER_COST = 16 }; /* comparing this many ACLs with a filter costs as much as one record */
 

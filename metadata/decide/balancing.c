@@ -2,6 +2,8 @@
 #include "metadata/balancing.h"
 #include "base/check.h"
 #include "metadata/decide/change.h"
+#include "proto/records/ConfigRecord.h"
+#include "proto/records/UnregisterBrokerRecord.h"
 
 /* A change of a partition has at most two records. */
 _Static_assert(2 * (OWN_MOVES_MAX + BALANCING_STEPS_MAX) + 2 <= CTL_BATCH_MAX, "a round fits into one batch");

@@ -4,7 +4,15 @@
 #include "metadata/balancing.h"
 #include "metadata/decide/change.h"
 #include "metadata/program.h"
-#include "proto_gen.h"
+#include "proto/records/ConfigRecord.h"
+#include "proto/records/FeatureLevelRecord.h"
+#include "proto/records/ProducerIdsRecord.h"
+#include "proto/records/UnregisterBrokerRecord.h"
+#include "proto/schema/AllocateProducerIds.h"
+#include "proto/schema/BrokerRegistration.h"
+#include "proto/schema/ControllerRegistration.h"
+#include "proto/schema/UnregisterBroker.h"
+#include "proto/schema/UnregisterController.h"
 
 enum { PRODUCER_IDS_BLOCK = 1000, FEATURES_MAX = 64 };
 

@@ -5,6 +5,7 @@
 #include "metadata/election/reported_logs.h"
 #include "metadata/election/witnesses.h"
 #include "metadata/invariant.h"
+#include "proto/records/ConfigRecord.h"
 #include <stdio.h>
 
 /* ---- lists of brokers ---- */

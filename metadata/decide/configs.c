@@ -11,8 +11,10 @@
 #include "metadata/kinds/tiers.h"
 #include "metadata/list_value.h"
 #include "metadata/mentions.h"
+#include "proto/records/ConfigRecord.h"
 #include "proto/restore_codes.h"
-#include "proto_gen.h"
+#include "proto/schema/AlterConfigs.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
 #include <stdlib.h>
 
 enum { CONFIG_SET, CONFIG_DELETE, CONFIG_APPEND, CONFIG_SUBTRACT };

@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "metadata/decide/decide.h"
 #include "metadata/mentions.h"
-#include "proto_gen.h"
+#include "proto/schema/DeleteTopics.h"
 
 typedef struct DeleteTopicsResponse_DeletableTopicResult deleted;
 

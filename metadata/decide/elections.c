@@ -5,7 +5,7 @@
  *  - of healthier replicas, when a leader is unhealthy. */
 #include "base/check.h"
 #include "metadata/decide/change.h"
-#include "proto_gen.h"
+#include "proto/schema/ElectLeaders.h"
 #include <stdlib.h>
 
 enum { PREFERRED = 0, UNCLEAN = 1 };

@@ -4,7 +4,9 @@
  * (quorum_upgrade_kraft_version()). */
 #include "base/containers/map.h"
 #include "metadata/decide/change.h"
-#include "proto_gen.h"
+#include "proto/records/ConfigRecord.h"
+#include "proto/records/FeatureLevelRecord.h"
+#include "proto/schema/UpdateFeatures.h"
 #include <stdarg.h>
 #include <stdio.h>
 

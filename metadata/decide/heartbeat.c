@@ -12,7 +12,7 @@
  * leads, even if the controller fails in between. */
 #include "metadata/decide/change.h"
 #include "metadata/program.h"
-#include "proto_gen.h"
+#include "proto/schema/BrokerHeartbeat.h"
 
 static struct record_broker_change empty_broker_change(const struct image_broker *b)
 {

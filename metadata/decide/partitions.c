@@ -2,7 +2,8 @@
  * are). */
 #include "base/check.h"
 #include "metadata/decide/change.h"
-#include "proto_gen.h"
+#include "proto/schema/AlterPartition.h"
+#include "proto/schema/AssignReplicasToDirs.h"
 
 /* ---- AlterPartition ---- */
 

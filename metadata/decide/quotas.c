@@ -3,7 +3,7 @@
 #include "metadata/decide/decide.h"
 #include "metadata/mentions.h"
 #include "metadata/quota.h"
-#include "proto_gen.h"
+#include "proto/schema/AlterClientQuotas.h"
 #include <math.h>
 
 typedef struct AlterClientQuotasRequest_EntryData entry;

@@ -5,7 +5,8 @@
 #include "metadata/decide/change.h"
 #include "metadata/election/witnesses.h"
 #include "proto/order.h"
-#include "proto_gen.h"
+#include "proto/schema/AlterPartitionReassignments.h"
+#include "proto/schema/ListPartitionReassignments.h"
 #include <stdlib.h>
 
 typedef struct AlterPartitionReassignmentsRequest_ReassignablePartition move;

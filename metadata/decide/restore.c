@@ -5,8 +5,11 @@
 #include "metadata/decide/decide.h"
 #include "metadata/kinds/tiers.h"
 #include "metadata/topic_name.h"
+#include "proto/records/ConfigRecord.h"
+#include "proto/records/UserScramCredentialRecord.h"
 #include "proto/restore_codes.h"
-#include "proto_gen.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/RestoreMetadata.h"
 
 typedef struct RestoreMetadataRequest request;
 typedef struct RestoreMetadataResponse response;

@@ -4,7 +4,9 @@
 #include "base/crypto/crypto.h"
 #include "metadata/decide/decide.h"
 #include "metadata/mentions.h"
-#include "proto_gen.h"
+#include "proto/records/RemoveUserScramCredentialRecord.h"
+#include "proto/records/UserScramCredentialRecord.h"
+#include "proto/schema/AlterUserScramCredentials.h"
 
 enum { ITERATIONS_MIN = 4096, ITERATIONS_MAX = 16384, USER_MAX = 1000, SALT_MAX = 1024 };
 

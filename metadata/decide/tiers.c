@@ -9,6 +9,9 @@
 #include "base/text/text.h"
 #include "metadata/decide/decide.h"
 #include "metadata/image_check.h"
+#include "proto/records/RemoveTierRecord.h"
+#include "proto/records/TierRecord.h"
+#include "proto/schema/AlterTier.h"
 
 /* ---- AlterTier ---- */
 

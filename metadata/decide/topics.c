@@ -5,7 +5,10 @@
 #include "metadata/decide/decide.h"
 #include "metadata/mentions.h"
 #include "metadata/topic_name.h"
-#include "proto_gen.h"
+#include "proto/records/ConfigRecord.h"
+#include "proto/records/TopicRecord.h"
+#include "proto/schema/CreatePartitions.h"
+#include "proto/schema/CreateTopics.h"
 #include <stdio.h>
 
 /* The first versions of CreateTopics and CreatePartitions whose clients know THROTTLING_QUOTA_EXCEEDED. */

@@ -2,7 +2,7 @@
 #include "base/containers/map.h"
 #include "metadata/decide/decide.h"
 #include "metadata/election/witnesses.h"
-#include "proto_gen.h"
+#include "proto/wire.h"
 
 struct replica_key {
     struct uuid topic;

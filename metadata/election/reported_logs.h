@@ -10,6 +10,7 @@
  * Times: milliseconds of one monotonic clock. */
 #pragma once
 #include "metadata/election/election.h"
+#include "proto/schema/BrokerHeartbeat.h"
 
 struct BrokerHeartbeatRequest_Log;
 struct reported_logs;

@@ -1,6 +1,7 @@
 /* ACLs in an image. Each is in three maps; acl.c builds their keys and searches the two indexes. */
 #include "base/check.h"
 #include "metadata/kinds/kinds.h"
+#include "proto/records/AccessControlEntryRecord.h"
 
 static struct slice acl_key(const struct pval *v)
 {

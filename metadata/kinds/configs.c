@@ -1,6 +1,7 @@
 /* The settings of topics, brokers and other resources in an image. */
 #include "base/check.h"
 #include "metadata/kinds/kinds.h"
+#include "proto/records/ConfigRecord.h"
 
 enum { CONFIG_KEY_HEAD = 3 };
 

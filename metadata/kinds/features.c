@@ -1,6 +1,7 @@
 /* The finalized feature levels in an image. Level 0 isn't stored. */
 #include "metadata/features.h"
 #include "metadata/kinds/kinds.h"
+#include "proto/records/FeatureLevelRecord.h"
 
 static struct image_feature *feature_make(struct free_list *fl, const struct FeatureLevelRecord *r)
 {

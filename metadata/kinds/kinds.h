@@ -2,6 +2,7 @@
 #pragma once
 #include "metadata/image.h"
 #include "proto/bigend.h"
+#include "proto/records/AccessControlEntryRecord.h"
 
 struct image_kind {
     struct pmap_kind map;

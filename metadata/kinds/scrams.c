@@ -1,6 +1,7 @@
 /* The SCRAM credentials of users in an image. */
 #include "base/check.h"
 #include "metadata/kinds/kinds.h"
+#include "proto/records/UserScramCredentialRecord.h"
 
 /* Builds a key from the user's name and the mechanism. */
 static struct slice pack_key(struct packer *p, struct slice user, int8_t mechanism)

@@ -5,6 +5,7 @@
  *         3. there is a catalog exactly if start < end. Whether it can be decoded isn't checked here */
 #pragma once
 #include "metadata/image.h"
+#include "proto/records/TierRecord.h"
 
 #define SETTING_TIERED "remote.storage.enable"
 #define TIERED_POLICY_TEXT                                                                                   \

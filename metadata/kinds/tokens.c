@@ -1,5 +1,6 @@
 /* The delegation tokens in an image. */
 #include "metadata/kinds/kinds.h"
+#include "proto/records/DelegationTokenRecord.h"
 
 static struct DelegationTokenRecord token_pack(struct packer *p, const struct DelegationTokenRecord *r)
 {

@@ -3,6 +3,7 @@
 #include "metadata/invariant.h"
 #include "metadata/kinds/kinds.h"
 #include "metadata/topic_name.h"
+#include "proto/records/TopicRecord.h"
 
 /* ---- values ---- */
 

@@ -5,6 +5,7 @@
  * The client remembers the addresses of brokers until it closes. It remembers the partition
  * leaders until client_forget_leaders(). */
 #include "net/client/client_connection.h"
+#include "proto/schema/Metadata.h"
 
 /* The leaders of a topic's partitions, from a Metadata response. */
 struct topic_leaders {

@@ -7,7 +7,7 @@
 #include "net/client/client.h"
 #include "net/client/client_security.h"
 #include "net/stream.h"
-#include <proto_gen.h>
+#include "proto/schema/ApiVersions.h"
 
 enum {
     PEER_ADDRS_MAX = 8,

@@ -1,6 +1,8 @@
 /* Logs in on a connection of the client: SaslHandshake, then SaslAuthenticate until the mechanism is done. If the server
  * ends the session after a time, the client logs in again on the same connection before it sends the next call. */
 #include "net/client/client_connection.h"
+#include "proto/schema/SaslAuthenticate.h"
+#include "proto/schema/SaslHandshake.h"
 
 static void process_server_token(struct peer *p, struct slice token);
 

@@ -1,7 +1,8 @@
 /* Sends a long request as several short ones, and joins their responses: see client_send_portions(). */
 #include "net/client/client.h"
 #include "proto/field.h"
-#include <proto_gen.h>
+#include "proto/keys.h"
+#include "proto/wire.h"
 
 /* The APIs that handle each item of one array independently of the others. */
 static const struct divisible {

@@ -4,7 +4,7 @@
 #include "base/text/utf8.h"
 #include "net/client/client_security.h"
 #include "net/http/queue.h"
-#include "proto_gen.h"
+#include "proto/schema/Metadata.h"
 
 enum { TURNS = 16, WAITING_MAX = 128, REFUSAL_MS = 500 };
 

@@ -4,6 +4,7 @@
 #include "metadata/acl_settings.h"
 #include "metadata/image.h"
 #include "metadata/image_check.h"
+#include "proto/records/AccessControlEntryRecord.h"
 #include <pthread.h>
 
 struct snapshot {

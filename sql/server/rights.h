@@ -5,7 +5,7 @@
  * Always: nothing is allowed while the copy is missing or older than SQL_RIGHTS_MAX_AGE_MS, or while a user who is neither a server nor an
  *         admin could change the service's own topics. Such a user could store a query under any creator's name. */
 #pragma once
-#include "proto_gen.h"
+#include "proto/schema/DescribeAcls.h"
 #include "sql/statements/request.h"
 
 enum { SQL_RIGHTS_MAX_AGE_MS = 30000 };

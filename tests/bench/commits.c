@@ -15,6 +15,7 @@
 #include "meta_node.h"
 #include "metadata/batches.h"
 #include "metadata/controller.h"
+#include "proto/records/ConfigRecord.h"
 #include "result.h"
 #include <errno.h>
 #include <fcntl.h>

@@ -5,7 +5,8 @@
  * time of the controller's turns, which other load on the machine doesn't affect. */
 #pragma once
 #include "metadata/controller.h"
-#include "proto_gen.h"
+#include "proto/keys.h"
+#include "proto/wire.h"
 #include "quorum/quorum.h"
 #include <semaphore.h>
 

@@ -7,6 +7,10 @@
  * Pauses are those of the control loop. Repeated measurements report the best run, because other programs share the machine. */
 #include "base/check.h"
 #include "meta_node.h"
+#include "proto/schema/BrokerHeartbeat.h"
+#include "proto/schema/BrokerRegistration.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/ElectLeaders.h"
 #include "result.h"
 #include <stdio.h>
 #include <stdlib.h>

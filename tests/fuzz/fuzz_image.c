@@ -4,6 +4,10 @@
 #include "fuzz.h"
 #include "metadata/batches.h"
 #include "metadata/snapshot.h"
+#include "proto/records/ConfigRecord.h"
+#include "proto/records/ProducerIdsRecord.h"
+#include "proto/records/RemoveTopicRecord.h"
+#include "proto/records/TopicRecord.h"
 
 enum { HEAD = 1 };
 

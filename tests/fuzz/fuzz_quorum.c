@@ -9,6 +9,8 @@
 #include "fuzz.h"
 #include "metadata/batches.h"
 #include "metadata/image_check.h"
+#include "proto/records/ConfigRecord.h"
+#include "proto/records/TopicRecord.h"
 #include "quorum/quorum_files.h"
 #include "quorum/recover.h"
 #include "quorum/takeover.h"

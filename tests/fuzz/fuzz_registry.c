@@ -6,6 +6,7 @@
  * FUZZ_CANARY: a reader that assumes that no version of another registry has references. */
 #include "base/text/text.h"
 #include "fuzz.h"
+#include "proto/schema/Registry.h"
 #include "tests/unit/broker/services/registry/registry_world.h"
 
 enum line_kind { LINE_RECORD, LINE_REQUEST, LINE_ENCODED_REQUEST, LINE_COMPACTION, LINE_KINDS };

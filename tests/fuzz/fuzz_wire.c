@@ -3,7 +3,7 @@
  * FUZZ_CANARY plants a bug between the input and the decoder, which shows that the fuzzer can find one. */
 #include "base/check.h"
 #include "proto/bigend.h"
-#include "proto_gen.h"
+#include "proto/schema/ApiVersions.h"
 #include "tests/wire/random.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);

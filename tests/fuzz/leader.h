@@ -2,6 +2,7 @@
  * image_check_record() accepts many of them. Every reader of an image must handle the accepted ones (image.h). */
 #pragma once
 #include "metadata/decide/change.h"
+#include "proto/records/ConfigRecord.h"
 #include "valid.h"
 
 /* Returns up to four broker ids, usually distinct and from 1 to 4. Only brokers 1 to 3 can be alive. */

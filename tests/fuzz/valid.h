@@ -9,9 +9,11 @@
 #include "config/rows.h"
 #include "fuzz.h"
 #include "proto/field.h"
+#include "proto/schema/ConsumerProtocolAssignment.h"
+#include "proto/schema/ConsumerProtocolSubscription.h"
+#include "proto/schema/DefaultPrincipalData.h"
 #include "proto/stored_record.h"
 #include "proto/varint.h"
-#include "proto_gen.h"
 #include <limits.h>
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))

@@ -36,7 +36,7 @@ WALLS = [(r"broker/(data|services)/.*", r"broker/control/.*", "the data plane in
          (r"base/(text|containers|crypto)/.*", r"base/(compression|fairness|linux)/.*", "this folder is pure")]
 PURE = ("base", "proto", "schema", "log", "metadata", "quorum", "config", "net", "cluster", "bucket", "broker")
 PRODUCT = (*PURE, "sql", "tools")
-GENERATED = {"proto_gen.h": "proto", "quorum.pb-c.h": "proto", "otlp.pb-c.h": "proto"}
+GENERATED = {"quorum.pb-c.h": "proto", "otlp.pb-c.h": "proto"}
 
 # Headers that one place alone includes.
 SEAMS = [(r"uv\.h|uv/.*", r"base/linux/io_uv\w*\.[ch]"),
@@ -357,7 +357,7 @@ def check_globals(objects):
 
 
 # Reading these headers again for each file would take most of clang's time.
-PRECOMPILED = ("base/trace.h", "proto_gen.h", "stdio.h", "stdlib.h", "string.h")
+PRECOMPILED = ("base/trace.h", "stdio.h", "stdlib.h", "string.h")
 
 
 def check_ignored(root, files):

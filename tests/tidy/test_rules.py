@@ -35,13 +35,13 @@ CASES = [
                                                  'SYNONYM(T_d, C_d, 1)\n',
                             "broker/x.c": "x = config_int(c, C_a) + setting_int(s, T_d);\n"}, ["b is said to work"]),
     *((rules.check_order, including(path, header), ["doesn't stand above"]) for path, header in [
-        ("base/a.c", "proto/wire.h"), ("base/a.c", "proto_gen.h"), ("log/a.c", "metadata/a.h"), ("metadata/a.c", "log/a.h"),
+        ("base/a.c", "proto/wire.h"), ("base/a.c", "proto/schema/Produce.h"), ("log/a.c", "metadata/a.h"), ("metadata/a.c", "log/a.h"),
         ("net/a.c", "broker/node/a.h"), ("net/a.c", "config/a.h"), ("net/a.c", "net/http/a.h"), ("cluster/a.c", "net/a.h"),
         ("broker/api/a.c", "tests/a.h"), ("broker/request/a.c", "broker/api/a.h"), ("broker/control/voters/a.c", "broker/data/storage/a.h"),
         ("broker/data/storage/a.c", "broker/data/replica/a.h"), ("tools/client/a.c", "tools/admin/a.h"),
         ("sql/syntax/a.c", "sql/engine.h")]),
     *((rules.check_order, including(path, header), []) for path, header in [
-        ("broker/api/a.c", "proto_gen.h"), ("broker/api/a.c", "broker/api/b.h"), ("broker/server/a.c", "broker/control/voters/a.h"),
+        ("broker/api/a.c", "proto/schema/Produce.h"), ("broker/api/a.c", "broker/api/b.h"), ("broker/server/a.c", "broker/control/voters/a.h"),
         ("tools/a.c", "tools/lab/a.h"), ("tests/a.c", "broker/api/a.h"), ("base/a.c", "sys/stat.h")]),
     (rules.check_order, {"broker/a.c": "", "tools/new/a.c": ""}, ["broker/a.c lies in no folder", "tools/new/a.c lies in no folder"]),
     (rules.check_walls, including("broker/services/group/a.c", "broker/control/voters/a.h"), ["nothing of the control plane"]),

@@ -1,5 +1,9 @@
 /* `weir acls`: adds, removes and lists ACLs. */
 #include "metadata/acl.h"
+#include "proto/records/AccessControlEntryRecord.h"
+#include "proto/schema/CreateAcls.h"
+#include "proto/schema/DeleteAcls.h"
+#include "proto/schema/DescribeAcls.h"
 #include "tools/cli/commands.h"
 #include "tools/client/session.h"
 

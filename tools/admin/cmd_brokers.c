@@ -1,5 +1,8 @@
 /* `weir log-dirs` and `weir api-versions`: commands that query each broker. */
 #include "base/text/units.h"
+#include "proto/schema/ApiVersions.h"
+#include "proto/schema/DescribeLogDirs.h"
+#include "proto/schema/Metadata.h"
 #include "tools/admin/cmd_cluster.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"

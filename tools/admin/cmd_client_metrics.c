@@ -1,6 +1,8 @@
 /* `weir client-metrics`: shows and changes the subscriptions, which say which clients push which metrics. */
 #include "base/text/text.h"
 #include "metadata/image.h"
+#include "proto/schema/DescribeConfigs.h"
+#include "proto/schema/ListConfigResources.h"
 #include "tools/admin/cmd_configs.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"

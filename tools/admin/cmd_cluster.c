@@ -1,6 +1,7 @@
 /* `weir cluster`: prints the id, the endpoints and the APIs of a cluster, and unregisters a node that won't come back. */
 #include "tools/admin/cmd_cluster.h"
 #include "cluster/balancer_status.h"
+#include "proto/schema/UnregisterController.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/client/membership.h"

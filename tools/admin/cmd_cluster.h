@@ -1,6 +1,8 @@
 /* The parts of `weir cluster` that it shares with `weir api-versions` and `weir metadata-quorum`.
  * Loop: the main thread, after session_begin(). */
 #pragma once
+#include "proto/schema/DescribeCluster.h"
+#include "proto/schema/Metadata.h"
 #include "tools/cli/tool.h"
 
 /* Asks each of these nodes for its APIs, and prints them. */

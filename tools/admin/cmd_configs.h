@@ -1,5 +1,7 @@
 /* Shared by the files of `weir configs` and `weir client-metrics`. */
 #pragma once
+#include "proto/schema/DescribeConfigs.h"
+#include "proto/schema/ListConfigResources.h"
 #include "tools/cli/tool.h"
 
 /* Reads --add-config, --add-config-file and --delete-config. After an error, t->ended is true. */

@@ -1,5 +1,7 @@
 /* `weir configs` for users, clients and IP addresses: their quotas, and the passwords of users. */
 #include "metadata/quota.h"
+#include "proto/schema/AlterClientQuotas.h"
+#include "proto/schema/DescribeClientQuotas.h"
 #include "tools/admin/cmd_configs.h"
 #include "tools/cli/commands.h"
 #include "tools/client/scram_users.h"

@@ -1,6 +1,8 @@
 /* `weir features`: shows and changes the feature levels of a cluster. The controller validates every change; with --dry-run it
  * does nothing else. */
 #include "metadata/features.h"
+#include "proto/schema/ApiVersions.h"
+#include "proto/schema/UpdateFeatures.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/client/view_reader.h"

@@ -1,5 +1,6 @@
 /* `weir leader-election`: asks the controller to elect leaders. The user names one partition, a file with
  * partitions, or all partitions that need an election. */
+#include "proto/schema/ElectLeaders.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/partitions_file.h"
 #include "tools/cli/screen.h"

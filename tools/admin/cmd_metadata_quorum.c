@@ -1,5 +1,9 @@
 /* `weir metadata-quorum`: shows the controllers and their lag, and adds or removes one. */
 #include "log/dir/dir.h"
+#include "proto/schema/AddRaftVoter.h"
+#include "proto/schema/DescribeCluster.h"
+#include "proto/schema/DescribeQuorum.h"
+#include "proto/schema/RemoveRaftVoter.h"
 #include "tools/admin/cmd_cluster.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"

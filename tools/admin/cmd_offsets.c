@@ -1,5 +1,6 @@
 /* `weir get-offsets`: the offsets of partitions, one line topic:partition:offset each. */
 #include "metadata/topic_name.h"
+#include "proto/schema/Metadata.h"
 #include "tools/cli/commands.h"
 #include "tools/client/positions.h"
 #include <stdlib.h>

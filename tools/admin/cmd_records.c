@@ -1,4 +1,5 @@
 /* `weir delete-records`: deletes records before the offsets that a JSON file names, as Kafka's tool does. */
+#include "proto/schema/DeleteRecords.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/partitions_file.h"
 #include "tools/cli/screen.h"

@@ -1,5 +1,8 @@
 #include "tools/admin/cmd_topics.h"
 #include "metadata/topic_name.h"
+#include "proto/schema/CreatePartitions.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/DeleteTopics.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/cli/short_form.h"

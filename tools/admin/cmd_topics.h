@@ -1,5 +1,6 @@
 /* Shared by the files of `weir topics`. */
 #pragma once
+#include "proto/schema/Metadata.h"
 #include "tools/cli/tool.h"
 
 /* The topics selected by --topic, --topic-id and --exclude-internal. */

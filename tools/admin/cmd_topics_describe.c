@@ -1,6 +1,9 @@
 /* `weir topics --describe`: requests the settings of the topics, and their partitions page by page. */
 #include "base/text/text.h"
 #include "metadata/image.h"
+#include "proto/schema/DescribeConfigs.h"
+#include "proto/schema/DescribeTopicPartitions.h"
+#include "proto/schema/Metadata.h"
 #include "tools/admin/cmd_topics.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"

@@ -6,6 +6,8 @@
 #include "bucket/sweep/hold.h"
 #include "bucket/sweep/sweep.h"
 #include "metadata/kinds/tiers.h"
+#include "proto/schema/AlterTier.h"
+#include "proto/schema/DescribeCluster.h"
 #include "tools/admin/cmd_cluster.h"
 #include "tools/backup/overlap.h"
 #include "tools/cli/commands.h"

@@ -2,6 +2,8 @@
 #include "tools/backup/overlap.h"
 #include "metadata/kinds/tiers.h"
 #include "proto/batch.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/ListOffsets.h"
 #include "tools/client/session.h"
 #include <sys/param.h>
 

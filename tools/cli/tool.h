@@ -6,7 +6,8 @@
 #pragma once
 #include "base/io.h"
 #include "net/client/client.h"
-#include "proto_gen.h"
+#include "proto/keys.h"
+#include "proto/wire.h"
 #include "tools/cli/exit_codes.h"
 #include "tools/cli/flags.h"
 #include "tools/cli/lists.h"

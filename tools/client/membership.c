@@ -1,6 +1,7 @@
 #include "tools/client/membership.h"
 #include "base/text/text.h"
 #include "metadata/balancing.h"
+#include "proto/schema/UnregisterBroker.h"
 #include "tools/client/settings.h"
 
 bool membership_read(struct tool *t, struct membership *out)

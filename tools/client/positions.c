@@ -1,4 +1,5 @@
 #include "tools/client/positions.h"
+#include "proto/schema/ListOffsets.h"
 #include <stdlib.h>
 
 int position_order(const void *a, const void *b)

@@ -2,6 +2,7 @@
  * Loop: the main thread, with a session. Memory: from session_arena(); that of positions_parse() is from t->arena. */
 #pragma once
 #include "base/containers/vector.h"
+#include "proto/schema/Metadata.h"
 #include "tools/client/session.h"
 
 enum { NO_LEADER = -1, NO_PARTITION = -2 };

@@ -1,4 +1,6 @@
 #include "tools/client/record_log.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/Produce.h"
 
 enum {
     PRODUCE_TIMEOUT_MS = 30000,

@@ -1,6 +1,9 @@
 #include "tools/client/scram_users.h"
 #include "base/crypto/crypto.h"
 #include "metadata/record.h"
+#include "proto/records/UserScramCredentialRecord.h"
+#include "proto/schema/AlterUserScramCredentials.h"
+#include "proto/schema/DescribeUserScramCredentials.h"
 #include "tools/cli/settings.h"
 #include "tools/client/session.h"
 #include <stdlib.h>

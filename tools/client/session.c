@@ -1,6 +1,8 @@
 #include "tools/client/session.h"
 #include "base/check.h"
 #include "base/time.h"
+#include "proto/schema/ApiVersions.h"
+#include "proto/schema/DescribeCluster.h"
 #include <semaphore.h>
 
 enum { CONTROLLER_ENDPOINTS = 2, RETRY_MS = 50 };

@@ -13,6 +13,7 @@
  *         command stops.
  * Memory: requests and responses come from session_arena(), until session_reset_arena() or the end of the command. */
 #pragma once
+#include "proto/schema/Metadata.h"
 #include "tools/cli/tool.h"
 
 /* Starts a session with --bootstrap-server, or with --bootstrap-controller if that was given.

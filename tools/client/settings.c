@@ -1,4 +1,6 @@
 #include "tools/client/settings.h"
+#include "proto/schema/DescribeConfigs.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
 #include <stdlib.h>
 
 enum operation { OP_SET, OP_DELETE, OP_APPEND, OP_SUBTRACT };

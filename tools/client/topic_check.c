@@ -1,5 +1,6 @@
 #include "tools/client/topic_check.h"
 #include "base/containers/vector.h"
+#include "proto/schema/Metadata.h"
 #include "tools/cli/short_form.h"
 
 void topic_report_missing(struct tool *t, const char *name)

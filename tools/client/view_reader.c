@@ -4,6 +4,14 @@
 #include "cluster/balancer_status.h"
 #include "metadata/image.h"
 #include "metadata/topic_name.h"
+#include "proto/schema/ApiVersions.h"
+#include "proto/schema/DescribeCluster.h"
+#include "proto/schema/DescribeConfigs.h"
+#include "proto/schema/DescribeLogDirs.h"
+#include "proto/schema/DescribeTopicPartitions.h"
+#include "proto/schema/ListPartitionReassignments.h"
+#include "proto/schema/Metadata.h"
+#include "proto/schema/NodeStatus.h"
 
 /* ---- brokers and partitions ---- */
 

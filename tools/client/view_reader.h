@@ -5,6 +5,7 @@
  * Memory: from the arena of the session, until session_reset_arena(). */
 #pragma once
 #include "cluster/view.h"
+#include "proto/schema/DescribeQuorum.h"
 #include "tools/client/session.h"
 
 /* Four ways to read a view. They differ in the parts that they require (x) and those that are optional (o):

@@ -9,7 +9,8 @@
 #pragma once
 #include "base/containers/vector.h"
 #include "proto/batch.h"
-#include "proto_gen.h"
+#include "proto/schema/ShareAcknowledge.h"
+#include "proto/schema/ShareFetch.h"
 
 enum acknowledge_type { ACKNOWLEDGE_GAP, ACKNOWLEDGE_ACCEPT, ACKNOWLEDGE_RELEASE, ACKNOWLEDGE_REJECT };
 

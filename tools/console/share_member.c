@@ -1,5 +1,10 @@
 #include "tools/console/share_member.h"
 #include "base/time.h"
+#include "proto/schema/FindCoordinator.h"
+#include "proto/schema/Metadata.h"
+#include "proto/schema/ShareAcknowledge.h"
+#include "proto/schema/ShareFetch.h"
+#include "proto/schema/ShareGroupHeartbeat.h"
 #include "tools/groups/share_groups.h"
 #include <stdlib.h>
 

@@ -1,6 +1,7 @@
 /* Decodes keys and values for `weir dump`: control records, coordinators' records, metadata records. */
 #include "base/text/utf8.h"
 #include "proto/bigend.h"
+#include "proto/records/TransactionLog.h"
 #include "proto/transaction_status.h"
 #include "tools/dump/dump.h"
 #include <inttypes.h>

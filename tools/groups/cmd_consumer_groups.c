@@ -1,6 +1,9 @@
 /* consumer-groups: flags, --delete, --delete-offsets and --validate-regex. The other actions are in cmd_groups.c (--list),
  * cmd_groups_describe.c (--describe, --watch) and cmd_groups_reset.c. share-groups and streams-groups use them too. */
 #include "base/text/regex.h"
+#include "proto/schema/DeleteGroups.h"
+#include "proto/schema/Metadata.h"
+#include "proto/schema/OffsetDelete.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/groups/streams_groups.h"

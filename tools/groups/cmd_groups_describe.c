@@ -2,6 +2,8 @@
  * streams-groups run here too, but have tables of their own. */
 #include "base/text/utf8.h"
 #include "base/time.h"
+#include "proto/schema/FindCoordinator.h"
+#include "proto/schema/Metadata.h"
 #include "tools/cli/commands.h"
 #include "tools/groups/streams_groups.h"
 #include <stdlib.h>

@@ -1,4 +1,6 @@
 /* --reset-offsets: first works out all new offsets, then, with --execute, commits them. */
+#include "proto/schema/Metadata.h"
+#include "proto/schema/OffsetCommit.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/moment.h"
 #include "tools/cli/screen.h"

@@ -1,4 +1,5 @@
 /* share-groups: flags, --describe and --delete-offsets. The other actions are those of consumer-groups. */
+#include "proto/schema/DeleteShareGroupOffsets.h"
 #include "tools/cli/commands.h"
 #include "tools/groups/share_groups.h"
 #include <stdlib.h>

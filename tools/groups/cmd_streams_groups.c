@@ -1,4 +1,6 @@
 /* streams-groups: flags, and the tables of --describe. The actions are those of consumer-groups. */
+#include "proto/schema/FindCoordinator.h"
+#include "proto/schema/StreamsGroupDescribe.h"
 #include "tools/cli/commands.h"
 #include "tools/groups/streams_groups.h"
 

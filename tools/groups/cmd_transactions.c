@@ -3,6 +3,13 @@
  * A transaction hangs if it is still open in a partition but no coordinator knows it any more. Consumers with
  * read_committed can't read past it. `find-hanging` lists such transactions, and `abort` writes the missing
  * marker. */
+#include "proto/schema/DescribeProducers.h"
+#include "proto/schema/DescribeTransactions.h"
+#include "proto/schema/FindCoordinator.h"
+#include "proto/schema/InitProducerId.h"
+#include "proto/schema/ListTransactions.h"
+#include "proto/schema/Metadata.h"
+#include "proto/schema/WriteTxnMarkers.h"
 #include "tools/cli/commands.h"
 #include "tools/groups/groups.h"
 

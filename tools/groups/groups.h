@@ -6,6 +6,9 @@
  * Errors: false or NULL if it has reported an error, or after session_schedule_retry() if a coordinator is moving. So callers loop with
  *         session_should_repeat(). */
 #pragma once
+#include "proto/schema/FindCoordinator.h"
+#include "proto/schema/ListGroups.h"
+#include "proto/schema/StreamsGroupDescribe.h"
 #include "tools/client/positions.h"
 
 struct group_member {

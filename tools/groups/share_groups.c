@@ -1,4 +1,7 @@
 #include "tools/groups/share_groups.h"
+#include "proto/schema/AlterShareGroupOffsets.h"
+#include "proto/schema/DescribeShareGroupOffsets.h"
+#include "proto/schema/ShareGroupDescribe.h"
 
 const char *share_error_text(struct tool *t, int16_t code, struct slice message)
 {

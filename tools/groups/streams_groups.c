@@ -1,5 +1,8 @@
 #include "tools/groups/streams_groups.h"
 #include "base/text/text.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/Metadata.h"
+#include "proto/schema/StreamsGroupDescribe.h"
 
 typedef struct StreamsGroupDescribeResponse_Subtopology subtopology;
 

@@ -6,6 +6,9 @@
  * deleted. */
 #include "base/check.h"
 #include "base/time.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/InitProducerId.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/client/record_log.h"

@@ -1,5 +1,7 @@
 /* `weir e2e-latency`: measures how long a record takes from a producer to a consumer, one record at a time. */
 #include "base/time.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/Metadata.h"
 #include "tools/cli/commands.h"
 #include "tools/client/record_log.h"
 #include <stdlib.h>

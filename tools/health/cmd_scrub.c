@@ -2,6 +2,7 @@
  * leader give up records that no replica has. The brokers do the work by themselves (proto/scrub_codes.h); the command polls them. */
 #include "base/text/text.h"
 #include "base/text/units.h"
+#include "proto/schema/Scrub.h"
 #include "proto/scrub_codes.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"

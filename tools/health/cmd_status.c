@@ -4,6 +4,8 @@
 #include "base/text/units.h"
 #include "cluster/balancer_status.h"
 #include "cluster/diagnosis.h"
+#include "proto/schema/BalancerStatus.h"
+#include "proto/schema/NodeStatus.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/health/sql_queries.h"

@@ -1,4 +1,7 @@
 #include "tools/health/survey.h"
+#include "proto/schema/DescribeConfigs.h"
+#include "proto/schema/NodeStatus.h"
+#include "proto/schema/Scrub.h"
 #include "proto/scrub_codes.h"
 #include "tools/reassign/moves.h"
 

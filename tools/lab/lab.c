@@ -2,6 +2,7 @@
 #include "base/whole_file.h"
 #include "broker/server/secured.h"
 #include "log/dir/dir.h"
+#include "proto/schema/DescribeCluster.h"
 #include "tools/node/storage.h"
 #include <errno.h>
 #include <signal.h>

@@ -1,4 +1,7 @@
 #include "tools/metadata/blame.h"
+#include "proto/records/AccessControlEntryRecord.h"
+#include "proto/records/ConfigRecord.h"
+#include "proto/records/DelegationTokenRecord.h"
 #include <stdlib.h>
 
 struct meta_target meta_target(const char *word)

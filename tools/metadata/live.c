@@ -1,5 +1,7 @@
 #include "tools/metadata/live.h"
 #include "base/check.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/FetchSnapshot.h"
 #include "quorum/metadata_messages.h"
 #include <inttypes.h>
 

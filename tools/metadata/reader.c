@@ -1,6 +1,8 @@
 #include "tools/metadata/reader.h"
 #include "config/config.h"
 #include "proto/bigend.h"
+#include "proto/records/ConfigRecord.h"
+#include "proto/records/UserScramCredentialRecord.h"
 #include "tools/dump/dump.h"
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 #include "tools/metadata/state.h"
-#include "proto_gen.h"
+#include "proto/schema/SnapshotHeaderRecord.h"
 
 enum { FREE_LIST_STEP = 1000 };
 

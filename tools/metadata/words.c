@@ -3,6 +3,8 @@
 #include "config/config.h"
 #include "metadata/kinds/tiers.h"
 #include "metadata/states.h"
+#include "proto/records/DelegationTokenRecord.h"
+#include "proto/records/UserScramCredentialRecord.h"
 #include "proto/wire.h"
 #include "tools/cli/lists.h"
 #include "tools/metadata/point.h"

@@ -9,6 +9,7 @@
  * Loop: any. Memory: a struct meta_change is valid only during the callback that gets it. */
 #pragma once
 #include "metadata/image.h"
+#include "proto/records/AccessControlEntryRecord.h"
 
 struct meta_change {
     const char *kind;           /* "feature", "broker", "topic", "partition", "config", … */

@@ -2,6 +2,8 @@
 #include "base/time.h"
 #include "cluster/roll.h"
 #include "net/client/client_security.h"
+#include "proto/schema/DescribeCluster.h"
+#include "proto/schema/DescribeConfigs.h"
 #include "tools/health/survey.h"
 #include "tools/migrate/inspect.h"
 

@@ -13,7 +13,8 @@
  * Memory: from the arena. */
 #pragma once
 #include "cluster/view.h"
-#include "proto_gen.h"
+#include "proto/schema/ApiVersions.h"
+#include "proto/schema/DescribeConfigs.h"
 
 struct roll_options;
 

@@ -5,6 +5,7 @@
 #include "metadata/features.h"
 #include "metadata/topic_name.h"
 #include "net/jaas.h"
+#include "proto/schema/ApiVersions.h"
 #include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -5,6 +5,9 @@
  * Always: no text has the value of a setting that may be secret. An obstacle that several nodes or topics have is listed once. */
 #pragma once
 #include "config/config.h"
+#include "proto/schema/DescribeConfigs.h"
+#include "proto/schema/ListGroups.h"
+#include "proto/schema/ListTransactions.h"
 #include "tools/migrate/migration.h"
 
 enum obstacle_level {

@@ -1,5 +1,11 @@
 /* `weir apply`: changes the topics of a cluster so that they match a file. It shows all changes and lets the cluster validate
  * them before it makes the first one. With --export it prints the file that matches the cluster. */
+#include "proto/schema/CreatePartitions.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/DescribeConfigs.h"
+#include "proto/schema/ListPartitionReassignments.h"
+#include "proto/schema/Metadata.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/reassign/declared.h"

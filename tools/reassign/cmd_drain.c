@@ -4,6 +4,7 @@
 #include "base/text/units.h"
 #include "cluster/balancer_status.h"
 #include "cluster/plan.h"
+#include "proto/schema/DescribeQuorum.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/client/membership.h"

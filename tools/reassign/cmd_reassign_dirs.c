@@ -1,5 +1,6 @@
 /* The part of `weir reassign-partitions` that moves replicas between the log directories of a broker. */
 #include "base/time.h"
+#include "proto/schema/AlterReplicaLogDirs.h"
 #include "tools/cli/screen.h"
 #include "tools/reassign/cmd_reassign.h"
 #include <stdlib.h>

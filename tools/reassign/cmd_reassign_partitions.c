@@ -2,6 +2,7 @@
  * --balance or --replication-factor plans it. The brokers copy the replicas, so the moves continue if this command ends or is killed. */
 #include "base/text/units.h"
 #include "cluster/balancer_status.h"
+#include "proto/schema/ListPartitionReassignments.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/reassign/cmd_reassign.h"

@@ -6,6 +6,7 @@
 #include "cluster/balancer_status.h"
 #include "cluster/plan.h"
 #include "metadata/image.h"
+#include "proto/schema/DescribeQuorum.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/client/membership.h"

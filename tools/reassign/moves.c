@@ -2,6 +2,7 @@
 #include "base/text/units.h"
 #include "base/time.h"
 #include "cluster/balancer_status.h"
+#include "proto/schema/AlterPartitionReassignments.h"
 #include "tools/cli/screen.h"
 #include <inttypes.h>
 

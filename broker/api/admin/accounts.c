@@ -11,6 +11,9 @@
 #include "metadata/program.h"
 #include "metadata/topic_name.h"
 #include "proto/bigend.h"
+#include "proto/schema/ListAccounts.h"
+#include "proto/schema/ListOwned.h"
+#include "proto/schema/RemoveOwned.h"
 
 static const struct coordinated {
     const struct coordinator_kind *coordinator;

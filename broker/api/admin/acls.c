@@ -5,7 +5,10 @@
 #include "broker/control/controller/control.h"
 #include "broker/request/audit.h"
 #include "broker/request/long_response.h"
-#include "proto_gen.h"
+#include "proto/records/AccessControlEntryRecord.h"
+#include "proto/schema/CreateAcls.h"
+#include "proto/schema/DeleteAcls.h"
+#include "proto/schema/DescribeAcls.h"
 
 #define NO_AUTHORIZER SLICE("No Authorizer is configured.")
 

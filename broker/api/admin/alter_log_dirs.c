@@ -4,7 +4,7 @@
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
 #include "broker/data/storage/move_requests.h"
-#include "proto_gen.h"
+#include "proto/schema/AlterReplicaLogDirs.h"
 
 enum { NAME_MAX_BYTES = 255, SUFFIX_BYTES = 40, DIR_UNKNOWN = -1 };
 

@@ -5,7 +5,8 @@
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"
 #include "metadata/quota.h"
-#include "proto_gen.h"
+#include "proto/schema/AlterClientQuotas.h"
+#include "proto/schema/DescribeClientQuotas.h"
 
 /* ---- DescribeClientQuotas ---- */
 

@@ -12,8 +12,10 @@
 #include "broker/control/controller/control.h"
 #include "broker/peer/security_trial.h"
 #include "metadata/list_value.h"
+#include "proto/all_messages.h"
 #include "proto/order.h"
-#include <proto_gen.h>
+#include "proto/schema/AlterConfigs.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -5,7 +5,8 @@
 #include "broker/node/node.h"
 #include "broker/request/long_response.h"
 #include "metadata/topic_name.h"
-#include <proto_gen.h>
+#include "proto/schema/DescribeConfigs.h"
+#include "proto/schema/ListConfigResources.h"
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -7,7 +7,8 @@
 #include "broker/data/storage/store.h"
 #include "metadata/features.h"
 #include "metadata/topic_name.h"
-#include "proto_gen.h"
+#include "proto/schema/DescribeLogDirs.h"
+#include "proto/schema/DescribeProducers.h"
 #include <stdlib.h>
 
 /* ---- DescribeProducers ---- */

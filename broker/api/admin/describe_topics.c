@@ -7,7 +7,7 @@
 #include "broker/request/long_response.h"
 #include "metadata/topic_name.h"
 #include "proto/order.h"
-#include "proto_gen.h"
+#include "proto/schema/DescribeTopicPartitions.h"
 #include <stdlib.h>
 
 typedef struct DescribeTopicPartitionsResponse_DescribeTopicPartitionsResponseTopic topic_result;

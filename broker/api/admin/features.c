@@ -8,7 +8,7 @@
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"
-#include "proto_gen.h"
+#include "proto/schema/UpdateFeatures.h"
 
 enum { UPGRADE_RETRY_MS = 5 };
 

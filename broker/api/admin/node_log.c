@@ -6,7 +6,7 @@
 #include "broker/api/handlers.h"
 #include "broker/node/node.h"
 #include "metadata/topic_name.h"
-#include <proto_gen.h>
+#include "proto/schema/NodeLog.h"
 
 void node_log(struct request *r)
 {

@@ -5,6 +5,7 @@
 #include "broker/monitor/monitor.h"
 #include "broker/monitor/node_report.h"
 #include "metadata/topic_name.h"
+#include "proto/schema/NodeStatus.h"
 
 struct status_call {
     struct msg call;

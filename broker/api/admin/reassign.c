@@ -5,7 +5,9 @@
 #include "broker/control/controller/control.h"
 #include "broker/monitor/balancer_report.h"
 #include "broker/request/net.h"
-#include "proto_gen.h"
+#include "proto/schema/AlterPartitionReassignments.h"
+#include "proto/schema/ElectLeaders.h"
+#include "proto/schema/ListPartitionReassignments.h"
 
 /* Version 0 has no top-level error; each partition gets it. */
 static void set_elect_error(struct request *r, enum err err)

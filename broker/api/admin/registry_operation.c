@@ -3,6 +3,7 @@
 #include "broker/api/handlers.h"
 #include "broker/services/coordinator/calls.h"
 #include "broker/services/registry/state/registry_coordinator.h"
+#include "proto/schema/Registry.h"
 
 static void refuse(struct request *r, enum err err, const char *why)
 {

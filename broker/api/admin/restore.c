@@ -5,7 +5,8 @@
 #include "broker/api/partition_call.h"
 #include "broker/data/replica/restoring.h"
 #include "config/topic_config.h"
-#include "proto_gen.h"
+#include "proto/schema/RestoreMetadata.h"
+#include "proto/schema/RestoreRecords.h"
 
 enum { REPLICATION_MS = 2000 }; /* the tool asks again after that */
 

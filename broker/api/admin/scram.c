@@ -4,7 +4,8 @@
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
 #include "metadata/decide/decide.h"
-#include "proto_gen.h"
+#include "proto/schema/AlterUserScramCredentials.h"
+#include "proto/schema/DescribeUserScramCredentials.h"
 
 typedef struct DescribeUserScramCredentialsResponse_DescribeUserScramCredentialsResult user_result;
 

@@ -1,12 +1,12 @@
 /* Scrub: queues partitions for the scrubber (storage/scrubber.h), or gives up lost records (replica/repair/repair.h). It never waits for either.
  * Each loop visits its partitions in short steps, and reports how much is left to read, and which offsets are or were damaged. */
+#include "proto/schema/Scrub.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
 #include "broker/data/replica/partitions.h"
 #include "broker/data/replica/repair/repair.h"
 #include "broker/data/storage/scrubber.h"
 #include "proto/scrub_codes.h"
-#include "proto_gen.h"
 
 enum { STEP_PARTITIONS = 1024, FINDINGS_PER_LOOP_MAX = 1000 };
 

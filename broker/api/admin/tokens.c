@@ -5,6 +5,11 @@
 #include "broker/request/long_response.h"
 #include "metadata/mentions.h"
 #include "metadata/token.h"
+#include "proto/records/DelegationTokenRecord.h"
+#include "proto/schema/CreateDelegationToken.h"
+#include "proto/schema/DescribeDelegationToken.h"
+#include "proto/schema/ExpireDelegationToken.h"
+#include "proto/schema/RenewDelegationToken.h"
 
 enum {
     REQUESTER_FROM = 3,   /* the first version of the responses that names a token's requester */

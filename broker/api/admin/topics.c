@@ -8,7 +8,9 @@
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"
 #include "metadata/topic_name.h"
-#include "proto_gen.h"
+#include "proto/schema/CreatePartitions.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/DeleteTopics.h"
 
 /* The request to the controller, without the topics that the client may not change. */
 struct change {

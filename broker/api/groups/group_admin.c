@@ -7,7 +7,10 @@
 #include "broker/api/partition_call.h"
 #include "broker/services/coordinator/calls.h"
 #include "broker/services/group/group.h"
-#include "proto_gen.h"
+#include "proto/schema/ConsumerGroupDescribe.h"
+#include "proto/schema/DeleteGroups.h"
+#include "proto/schema/DescribeGroups.h"
+#include "proto/schema/ListGroups.h"
 
 /* ---- DescribeGroups ---- */
 

@@ -7,7 +7,12 @@
 #include "broker/api/handlers.h"
 #include "broker/services/coordinator/calls.h"
 #include "metadata/features.h"
-#include "proto_gen.h"
+#include "proto/schema/ConsumerGroupHeartbeat.h"
+#include "proto/schema/Heartbeat.h"
+#include "proto/schema/JoinGroup.h"
+#include "proto/schema/LeaveGroup.h"
+#include "proto/schema/ShareGroupHeartbeat.h"
+#include "proto/schema/SyncGroup.h"
 
 void call_group_coordinator(struct request *r, struct slice group, enum err err)
 {

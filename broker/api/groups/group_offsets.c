@@ -6,7 +6,10 @@
 #include "broker/request/client_log.h"
 #include "broker/services/coordinator/calls.h"
 #include "broker/services/transaction/transaction_check.h"
-#include "proto_gen.h"
+#include "proto/schema/OffsetCommit.h"
+#include "proto/schema/OffsetDelete.h"
+#include "proto/schema/OffsetFetch.h"
+#include "proto/schema/TxnOffsetCommit.h"
 
 /* The partitions that are sent to the group's coordinator. errors[i] points to the i-th one's error code in the client's response. */
 struct accepted_partitions {

@@ -7,6 +7,10 @@
 #include "broker/request/long_response.h"
 #include "broker/services/coordinator/calls.h"
 #include "broker/services/group/streams/streams_heartbeat.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/StreamsGroupDescribe.h"
+#include "proto/schema/StreamsGroupHeartbeat.h"
+#include "proto/schema/StreamsGroupTopologyDescriptionUpdate.h"
 
 enum {
     DESCRIPTION_NOT_STORED = 1, /* a TopologyDescriptionStatus */

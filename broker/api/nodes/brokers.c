@@ -5,7 +5,15 @@
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"
 #include "broker/control/controller/controller_tasks.h"
-#include "proto_gen.h"
+#include "proto/schema/AllocateProducerIds.h"
+#include "proto/schema/AlterPartition.h"
+#include "proto/schema/AlterTier.h"
+#include "proto/schema/AssignReplicasToDirs.h"
+#include "proto/schema/BrokerHeartbeat.h"
+#include "proto/schema/BrokerRegistration.h"
+#include "proto/schema/ControllerRegistration.h"
+#include "proto/schema/UnregisterBroker.h"
+#include "proto/schema/UnregisterController.h"
 
 /* Defines a function that sets the top-level error_code, which all of these responses have. */
 #define FAILED(function, Response)                                                                           \

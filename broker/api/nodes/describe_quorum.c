@@ -8,8 +8,8 @@
 #include "broker/control/controller/control.h"
 #include "broker/control/voters/metadata_fetch_server.h"
 #include "metadata/topic_name.h"
+#include "proto/schema/DescribeQuorum.h"
 #include "proto/uuid.h"
-#include "proto_gen.h"
 
 enum { OBSERVER_GONE_MS = 300000 }; /* as in Kafka: an observer that was silent for this long is omitted */
 

@@ -2,10 +2,11 @@
  * with the client's principal and address. Its response is sent inside the Envelope's response. If this node isn't
  * the active controller, the Envelope's own error code is NOT_CONTROLLER, so that the broker tries another
  * node. */
+#include "proto/schema/Envelope.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "proto/bigend.h"
-#include "proto_gen.h"
+#include "proto/schema/DefaultPrincipalData.h"
 
 enum { IPV4_BYTES = 4, IPV4_AT = 12 };
 

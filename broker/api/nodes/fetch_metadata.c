@@ -7,7 +7,7 @@
 #include "broker/control/voters/metadata_fetch_server.h"
 #include "broker/control/voters/raft_transport.h"
 #include "broker/peer/dial.h"
-#include "proto_gen.h"
+#include "proto/schema/Fetch.h"
 #include "quorum/metadata_messages.h"
 
 enum { VERSION_MIN = 12 }; /* the first whose response can name the leader, a snapshot or a diverging epoch */

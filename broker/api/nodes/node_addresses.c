@@ -2,7 +2,7 @@
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "net/seen_addresses.h"
-#include "proto_gen.h"
+#include "proto/schema/NodeAddresses.h"
 
 static void exchange_addresses(struct request *r)
 {

@@ -3,7 +3,7 @@
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/peer/dial.h"
-#include "proto_gen.h"
+#include "proto/schema/NodeIdentity.h"
 
 static struct slice endpoint_text(struct request *r, const struct endpoint *at)
 {

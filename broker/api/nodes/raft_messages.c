@@ -14,6 +14,9 @@
 #include "broker/control/voters/raft_transport_internal.h"
 #include "broker/request/client_log.h"
 #include "metadata/topic_name.h"
+#include "proto/schema/FetchSnapshot.h"
+#include "proto/schema/Raft.h"
+#include "proto/schema/RaftHello.h"
 #include "quorum/metadata_messages.h"
 
 static bool is_cluster_action_authorized(const struct request *r)

@@ -18,7 +18,9 @@
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"
 #include "broker/control/voters/raft_transport.h"
-#include "proto_gen.h"
+#include "proto/schema/AddRaftVoter.h"
+#include "proto/schema/RemoveRaftVoter.h"
+#include "proto/schema/UpdateRaftVoter.h"
 #include <stdio.h>
 #include <strings.h>
 

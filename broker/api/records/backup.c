@@ -2,7 +2,8 @@
 #include "broker/api/handlers.h"
 #include "broker/services/backup/copy.h"
 #include "broker/services/backup/cut.h"
-#include "proto_gen.h"
+#include "proto/schema/BackupCopy.h"
+#include "proto/schema/BackupCut.h"
 
 /* Returns false if it has responded. */
 static bool admit(struct request *r, int16_t *error_code, struct slice *message)

@@ -12,6 +12,7 @@
  *   fetch_part.h       reads one of them, by the rules in fetch_consumer.c or fetch_follower.c
  *   fetch_response.h   divides max.bytes, and builds the response
  *   fetch_tls.h        checks the records that TLS reads anyway */
+#include "proto/schema/Fetch.h"
 #include "broker/api/handlers.h"
 #include "broker/api/records/fetch_response.h"
 #include "broker/node/lost_brokers.h"

@@ -2,6 +2,7 @@
 #include "broker/api/records/fetch_part.h"
 #include "broker/data/replica/repair/repair.h"
 #include "broker/security/quotas.h"
+#include "proto/schema/Fetch.h"
 
 enum { FOLLOWERS_FROM = 11 }; /* from this version of Fetch on, consumers may read from followers (KIP-392) */
 /* A consumer gets records from at most RANGES_MAX partitions of each serving loop, and from none after ABORTED_MAX aborted transactions

@@ -7,6 +7,7 @@
 #include "broker/data/replica/repair/repair.h"
 #include "broker/data/storage/throttle.h"
 #include "broker/node/lost_brokers.h"
+#include "proto/schema/Fetch.h"
 
 /* Staggers the fetch deadlines of different followers, so that a large cluster's work doesn't come in bursts. */
 enum { STAGGER_NS = 7 * NS_PER_MS };

@@ -4,7 +4,7 @@
 #include "broker/data/replica/watchers.h"
 #include "broker/request/held_files.h"
 #include "broker/request/request.h"
-#include "proto_gen.h"
+#include "proto/schema/Fetch.h"
 
 /* The records that a read has found. */
 struct fetch_records {

@@ -4,6 +4,7 @@
 #include "broker/request/net.h"
 #include "broker/request/net_counts.h"
 #include "log/digests.h"
+#include "proto/schema/Fetch.h"
 
 /* ---- max.bytes ---- */
 

@@ -16,6 +16,7 @@
 #pragma once
 #include "base/containers/map.h"
 #include "broker/api/records/fetch_set.h"
+#include "proto/schema/Fetch.h"
 
 enum { FETCH_SESSION_INITIAL = 0, FETCH_SESSION_FINAL = -1 };
 enum {

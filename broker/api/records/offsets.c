@@ -9,7 +9,9 @@
 
 #include "broker/data/replica/repair/repair.h"
 #include "broker/data/replica/tier/tier.h"
-#include "proto_gen.h"
+#include "proto/schema/DeleteRecords.h"
+#include "proto/schema/ListOffsets.h"
+#include "proto/schema/OffsetForLeaderEpoch.h"
 
 /* Every replica compares the epochs first, so the client learns whose metadata is out of date. */
 static enum err find_in_epoch(struct shard *shard, const struct scatter_item *it, int32_t epoch,

@@ -15,6 +15,7 @@
  * Transactions add a detour before step 3. The first batch that a transaction writes to a partition isn't appended until the
  * transaction's coordinator has confirmed that the partition belongs to the transaction (replica/verification.h). The producer's
  * later batches wait behind it. */
+#include "proto/schema/Produce.h"
 #include "base/check.h"
 #include "base/trace.h"
 #include "broker/api/handlers.h"
@@ -27,7 +28,6 @@
 #include "broker/services/registry/state/registry_coordinator.h"
 #include "broker/services/transaction/transaction_check.h"
 #include "metadata/quota.h"
-#include "proto_gen.h"
 
 enum { ACKS_ALL = -1 };
 /* Frames below RELEASED_FRAME_MIN are kept until the response. Releasing one below RELEASED_AT_ONCE_MIN doesn't wake the request's loop. */

@@ -2,7 +2,7 @@
 #include "broker/node/node.h"
 #include "broker/services/registry/validation/subject_cache.h"
 #include "proto/recompress.h"
-#include "proto_gen.h"
+#include "proto/wire.h"
 
 /* The limit on decompressed bytes grows with the request's size, so many small requests cost the loop no more than a large one. */
 enum { UNPACKED_PER_BYTE = 64, SHORT_BYTES_MAX = 2 << 20 };

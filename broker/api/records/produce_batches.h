@@ -15,6 +15,7 @@
 #include "broker/request/request.h"
 #include "metadata/image.h"
 #include "proto/batch.h"
+#include "proto/schema/Produce.h"
 
 struct produce_batch {
     struct produce_batch *next;

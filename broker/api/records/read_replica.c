@@ -2,7 +2,7 @@
  * repair/replica_server.h describes the response. */
 #include "broker/api/handlers.h"
 #include "broker/data/replica/repair/replica_server.h"
-#include "proto_gen.h"
+#include "proto/schema/ReadReplica.h"
 
 static void respond(struct scatter *s)
 {

@@ -7,7 +7,9 @@
 #include "broker/request/audit.h"
 #include "broker/request/long_response.h"
 #include "broker/services/coordinator/calls.h"
-#include "proto_gen.h"
+#include "proto/schema/AlterShareGroupOffsets.h"
+#include "proto/schema/DeleteShareGroupOffsets.h"
+#include "proto/schema/ShareGroupDescribe.h"
 
 static enum err check_group(const struct request *r, enum acl_operation op, struct slice group)
 {

@@ -7,6 +7,8 @@
 #include "broker/request/net_counts.h"
 #include "broker/services/share/leader/share_settings.h"
 #include "metadata/quota.h"
+#include "proto/schema/ShareAcknowledge.h"
+#include "proto/schema/ShareFetch.h"
 
 enum acquire_mode { ACQUIRE_WHOLE_BATCHES, ACQUIRE_RECORD_LIMIT };
 

@@ -11,7 +11,7 @@
 #include "broker/security/quotas.h"
 #include "broker/services/coordinator/calls.h"
 #include "broker/services/share/state/share_state_series.h"
-#include "proto_gen.h"
+#include "proto/schema/DescribeShareGroupOffsets.h"
 
 typedef struct DescribeShareGroupOffsetsRequest_DescribeShareGroupOffsetsRequestTopic requested_topic;
 typedef struct DescribeShareGroupOffsetsResponse_DescribeShareGroupOffsetsResponseGroup described_group;

@@ -3,7 +3,8 @@
 #include "broker/api/handlers.h"
 #include "broker/api/transactions/transactions.h"
 #include "broker/control/controller/control.h"
-#include "proto_gen.h"
+#include "proto/schema/AllocateProducerIds.h"
+#include "proto/schema/InitProducerId.h"
 
 /* A loop's block of producer ids. Requests queue in `waiting` while the next block is allocated. The limits on requests bound the
  * queue's length. */

@@ -7,7 +7,7 @@
 #include "broker/api/partition_call.h"
 #include "broker/data/replica/restoring.h"
 #include "broker/services/coordinator/coordinator.h"
-#include "proto_gen.h"
+#include "proto/schema/WriteTxnMarkers.h"
 #include <stdlib.h>
 
 typedef struct WriteTxnMarkersRequest_WritableTxnMarker marker_in;

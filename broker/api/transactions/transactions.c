@@ -13,7 +13,12 @@
 #include "broker/services/coordinator/calls.h"
 #include "broker/services/step/java_hash.h"
 #include "broker/services/transaction/transaction.h"
-#include "proto_gen.h"
+#include "proto/schema/AddOffsetsToTxn.h"
+#include "proto/schema/AddPartitionsToTxn.h"
+#include "proto/schema/DescribeTransactions.h"
+#include "proto/schema/EndTxn.h"
+#include "proto/schema/InitProducerId.h"
+#include "proto/schema/ListTransactions.h"
 
 /* ---- InitProducerId and EndTxn, which may need a new producer id ---- */
 

@@ -4,7 +4,8 @@
 #include "base/trace.h"
 #include "broker/control/balancer/round.h"
 #include "broker/peer/channel.h"
-#include "proto_gen.h"
+#include "proto/schema/DescribeLogDirs.h"
+#include "proto/schema/NodeStatus.h"
 
 enum {
     SURVEY_TIMEOUT_MS = 5000,

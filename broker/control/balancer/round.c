@@ -5,7 +5,7 @@
 #include "config/settings.h"
 #include "metadata/decide/change.h"
 #include "metadata/kinds/tiers.h"
-#include "proto_gen.h"
+#include "proto/wire.h"
 
 struct planning {
     const struct round_input *in;

@@ -15,6 +15,8 @@
 #include "broker/control/balancer/state.h"
 #include "broker/control/balancer/watch.h"
 #include "metadata/balancing.h"
+#include "proto/schema/DescribeLogDirs.h"
+#include "proto/schema/NodeStatus.h"
 
 struct round_broker {
     int32_t id;

@@ -2,7 +2,8 @@
 #include "base/check.h"
 #include "base/trace.h"
 #include "broker/control/controller/control.h"
-#include "proto_gen.h"
+#include "proto/schema/AddRaftVoter.h"
+#include "proto/schema/RemoveRaftVoter.h"
 
 enum { CALL_MS = 5000 };
 

@@ -1,7 +1,7 @@
 #include "base/call.h"
 #include "broker/control/controller/control_internal.h"
 #include "broker/peer/leader_apis.h"
-#include "proto_gen.h"
+#include "proto/wire.h"
 
 enum { FREE_LIST_STEP = 1000 }; /* image nodes that are freed in one turn */
 

@@ -9,7 +9,7 @@
 #include "broker/peer/port_probe.h"
 #include "metadata/program.h"
 #include "metadata/token.h"
-#include "proto_gen.h"
+#include "proto/schema/CreateDelegationToken.h"
 
 enum {
     ELECTIONS_MAX = 1000,

@@ -4,7 +4,8 @@
 #include "broker/request/net.h"
 #include "proto/bigend.h"
 #include "proto/field.h"
-#include "proto_gen.h"
+#include "proto/schema/DefaultPrincipalData.h"
+#include "proto/schema/Envelope.h"
 
 enum { IPV4_AT = 12 };
 

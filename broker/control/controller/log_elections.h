@@ -5,6 +5,7 @@
  * Memory: the image is lent until the next one. */
 #pragma once
 #include "broker/control/controller/controller_tasks.h"
+#include "proto/schema/BrokerHeartbeat.h"
 
 struct log_elections;
 

@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "base/containers/vector.h"
 #include "metadata/program.h"
-#include "proto_gen.h"
+#include "proto/wire.h"
 
 enum { CHECKS_PER_SESSION = 6 };
 

@@ -34,6 +34,7 @@
 #pragma once
 #include "broker/control/liveness/liveness_verdict.h"
 #include "metadata/controller.h"
+#include "proto/schema/BrokerHeartbeat.h"
 
 struct BrokerHeartbeatResponse;
 struct broker_liveness;

@@ -5,7 +5,7 @@
 #include "broker/peer/channel.h"
 #include "broker/peer/leader_apis.h"
 #include "net/backoff.h"
-#include "proto_gen.h"
+#include "proto/schema/BrokerHeartbeat.h"
 
 enum { CALL_MS = 2000 };
 _Static_assert((int)LIVENESS_VOTERS_MAX <= (int)RAFT_PEERS_MAX,

@@ -5,7 +5,8 @@
 #include "broker/node/reports.h"
 #include "metadata/decide/change.h"
 #include "net/backoff.h"
-#include "proto_gen.h"
+#include "proto/schema/AssignReplicasToDirs.h"
+#include "proto/schema/BrokerHeartbeat.h"
 
 enum { FLUSH_TIMEOUT_S = 5 };
 

@@ -3,7 +3,7 @@
 #include "base/containers/vector.h"
 #include "base/trace.h"
 #include "metadata/broker_health.h"
-#include "proto_gen.h"
+#include "proto/wire.h"
 
 struct unreachable_leader {
     int32_t id;

@@ -4,6 +4,7 @@
  * Memory: one entry for each problem that is present. */
 #pragma once
 #include "broker/node/reports.h"
+#include "proto/schema/BrokerHeartbeat.h"
 
 struct BrokerHeartbeatRequest;
 

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "broker/control/controller/control.h"
 #include "broker/node/reports.h"
-#include "proto_gen.h"
+#include "proto/schema/AlterPartition.h"
 
 enum { BACKOFF_MS = 100 };
 

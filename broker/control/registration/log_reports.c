@@ -1,6 +1,6 @@
 #include "broker/control/registration/log_reports.h"
 #include "metadata/election/reported_logs.h"
-#include "proto_gen.h"
+#include "proto/wire.h"
 
 struct log_reports {
     struct node *node;

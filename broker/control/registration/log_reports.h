@@ -5,6 +5,8 @@
 #pragma once
 #include "broker/node/reports.h"
 #include "metadata/election/election.h"
+#include "proto/schema/BrokerHeartbeat.h"
+#include "proto/schema/NodeStatus.h"
 
 struct BrokerHeartbeatRequest;
 struct NodeStatusResponse;

@@ -7,7 +7,7 @@
 #include "broker/control/registration/log_reports.h"
 #include "metadata/kinds/tiers.h"
 #include "metadata/program.h"
-#include "proto_gen.h"
+#include "proto/schema/BrokerHeartbeat.h"
 #include <stdio.h>
 
 enum { BROKER_CALL_MS = 5000, CONTROLLER_CALL_MS = 5000, CONTROLLER_RETRY_MS = 1000 };

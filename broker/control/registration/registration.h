@@ -4,6 +4,8 @@
  * Order:  new → start → ready → [leave → left] → stop → drop. */
 #pragma once
 #include "broker/control/controller/control.h"
+#include "proto/schema/BrokerRegistration.h"
+#include "proto/schema/ControllerRegistration.h"
 
 struct BrokerRegistrationRequest;
 struct ControllerRegistrationRequest;

@@ -2,6 +2,7 @@
 #include "base/call.h"
 #include "broker/control/controller/control.h"
 #include "broker/node/reports.h"
+#include "proto/schema/AlterTier.h"
 
 static void on_response(struct control_call *call)
 {

@@ -26,7 +26,9 @@
 #include "metadata/batches.h"
 #include "metadata/program.h"
 #include "net/backoff.h"
-#include "proto_gen.h"
+#include "proto/schema/ApiVersions.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/FetchSnapshot.h"
 #include "quorum/metadata_messages.h"
 
 enum {

@@ -5,6 +5,8 @@
 #include "base/text/text.h"
 #include "broker/control/voters/raft_transport_internal.h"
 #include "metadata/features.h"
+#include "proto/schema/ApiVersions.h"
+#include "proto/schema/RaftHello.h"
 #include <stdio.h>
 
 /* ---- on net[0] ---- */

@@ -8,6 +8,7 @@
  *    request is in progress at a time, on a connection of its own, and after a back-off.
  *    Nothing is asked while every voter is connected or has an address in the settings. */
 #include "broker/control/voters/raft_transport_internal.h"
+#include "proto/schema/RaftHello.h"
 
 /* ---- the table ---- */
 

@@ -20,6 +20,7 @@
  *    count of waiting messages. */
 #include "base/call.h"
 #include "broker/control/voters/raft_transport_internal.h"
+#include "proto/schema/Raft.h"
 #include "quorum/metadata_messages.h"
 #include <strings.h>
 

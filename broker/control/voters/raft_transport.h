@@ -23,7 +23,7 @@
 #pragma once
 #include "broker/node/node.h"
 #include "broker/peer/channel.h"
-#include "proto_gen.h"
+#include "proto/schema/RaftHello.h"
 #include "quorum/quorum.h"
 
 enum { RAFT_TRANSPORT_BYTES = 4 << 20, RAFT_TRANSPORT_MESSAGES = 1024, RAFT_PEERS_MAX = 32 };

@@ -5,8 +5,8 @@
 #include "base/trace.h"
 #include "broker/control/voters/raft_transport.h"
 #include "net/backoff.h"
+#include "proto/schema/RaftHello.h"
 #include "proto/uuid.h"
-#include "proto_gen.h"
 
 /* Sources of a controller's address, the most trusted one first. */
 enum address_source {

@@ -8,7 +8,7 @@
 #include "broker/peer/channel.h"
 #include "log/digests.h"
 #include "net/backoff.h"
-#include "proto_gen.h"
+#include "proto/schema/Fetch.h"
 
 enum {
     FRESH_WAIT_MS = 10, /* max_wait_ms for newly followed partitions, so later ones hardly wait */

@@ -8,7 +8,7 @@
 #include "log/damage/suspect.h"
 #include "log/digests.h"
 #include "log/dir/old_format.h"
-#include "proto_gen.h"
+#include "proto/schema/ListOffsets.h"
 
 void follower_begin_epoch(struct partition *p)
 {

@@ -5,6 +5,7 @@
  * Order: between follower_work_start() and follower_work_end(), the partition isn't fetched, and no response is applied to it. */
 #pragma once
 #include "log/follow.h"
+#include "proto/schema/Fetch.h"
 
 struct FetchResponse_PartitionData;
 struct channel;

@@ -1,7 +1,7 @@
 #include "broker/data/replica/leader_watch.h"
 #include "base/version.h"
 #include "broker/node/reports.h"
-#include "proto_gen.h"
+#include "proto/schema/ApiVersions.h"
 
 enum {
     PROBE_TIMEOUT_MS = 1500,                 /* enough for TCP to send a lost SYN again */

@@ -2,7 +2,8 @@
 #include "base/trace.h"
 #include "broker/services/backup/copy.h"
 #include "metadata/kinds/tiers.h"
-#include "proto_gen.h"
+#include "proto/schema/BackupCopy.h"
+#include "proto/schema/BackupCut.h"
 #include <stdarg.h>
 #include <stdio.h>
 #include <sys/param.h>

@@ -9,7 +9,7 @@
 #include "broker/request/request.h"
 #include "bucket/format/pack.h"
 #include "log/digests.h"
-#include "proto_gen.h"
+#include "proto/schema/BackupCopy.h"
 
 enum {
     UPLOADS_AT_ONCE = 2,

@@ -6,7 +6,7 @@
 #include "broker/services/transaction/commit_hold.h"
 #include "config/topic_config.h"
 #include "proto/restore_codes.h"
-#include "proto_gen.h"
+#include "proto/schema/BackupCut.h"
 #include <sys/param.h>
 
 enum { PARTITIONS_PER_STEP = 1024, COMMITS_POLL_NS = NS_PER_MS, ID_SHOWN_MAX = 100 };

@@ -1,6 +1,7 @@
 #include "broker/services/coordinator/calls.h"
 #include "broker/security/quotas.h"
-#include "proto_gen.h"
+#include "proto/keys.h"
+#include "proto/wire.h"
 
 /* ---- on the coordinator's loop ---- */
 

@@ -1,5 +1,9 @@
 #include "base/check.h"
 #include "broker/services/group/group_internal.h"
+#include "proto/schema/Heartbeat.h"
+#include "proto/schema/JoinGroup.h"
+#include "proto/schema/LeaveGroup.h"
+#include "proto/schema/SyncGroup.h"
 
 /* A group of the classic protocol. One of its members, the leader, assigns the partitions to all members.
  *

@@ -1,4 +1,5 @@
 #include "broker/services/group/group_internal.h"
+#include "proto/records/GroupMetadata.h"
 
 /* A classic group in the log: one record has its generation, its members and their assignments. */
 

@@ -1,6 +1,10 @@
 #include "base/check.h"
 #include "base/fairness/growth.h"
 #include "broker/services/group/group_internal.h"
+#include "proto/schema/DescribeGroups.h"
+#include "proto/schema/JoinGroup.h"
+#include "proto/schema/OffsetCommit.h"
+#include "proto/schema/SyncGroup.h"
 
 /* The classic group type (see group_type.h), and DescribeGroups. The protocol itself is in classic.c. */
 

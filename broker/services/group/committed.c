@@ -1,6 +1,7 @@
 #include "base/check.h"
 #include "broker/services/group/group_internal.h"
 #include "proto/bigend.h"
+#include "proto/records/OffsetCommit.h"
 
 /* The committed offsets of groups, and the offsets that open transactions will commit. They change only when
  * records are applied, by offsets_replay() and groups_transaction_ended(). */

@@ -1,5 +1,7 @@
 #include "base/check.h"
 #include "broker/services/group/membership.h"
+#include "proto/schema/ConsumerGroupDescribe.h"
+#include "proto/schema/ConsumerGroupHeartbeat.h"
 
 /* The new protocol (KIP-848): members send their subscriptions, and the coordinator assigns partitions. Each
  * heartbeat has three steps:

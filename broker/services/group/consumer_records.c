@@ -1,4 +1,9 @@
 #include "broker/services/group/membership.h"
+#include "proto/records/ConsumerGroupCurrentMemberAssignment.h"
+#include "proto/records/ConsumerGroupMemberMetadata.h"
+#include "proto/records/ConsumerGroupMetadata.h"
+#include "proto/records/ConsumerGroupPartitionMetadata.h"
+#include "proto/records/ConsumerGroupTargetAssignmentMember.h"
 
 /* The records of a consumer group (KIP-848): the five of membership.h, and one for each regular expression. */
 

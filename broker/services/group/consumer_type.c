@@ -1,4 +1,6 @@
 #include "broker/services/group/membership.h"
+#include "proto/schema/OffsetCommit.h"
+#include "proto/schema/OffsetFetch.h"
 
 /* The consumer group type of KIP-848 (see group_type.h). The protocol itself is in consumer.c. */
 

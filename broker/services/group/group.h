@@ -12,6 +12,7 @@
  *         4. groups_due() is never later than the first deadline. */
 #pragma once
 #include "broker/services/step/step.h"
+#include "proto/schema/ListGroups.h"
 
 struct ListGroupsRequest;
 struct groups;

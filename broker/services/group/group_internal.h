@@ -7,8 +7,11 @@
 #include "broker/services/group/group_type.h"
 #include "broker/services/step/owner.h"
 #include "metadata/image.h"
+#include "proto/records/ConsumerGroupRegularExpression.h"
+#include "proto/records/OffsetCommit.h"
+#include "proto/schema/JoinGroup.h"
+#include "proto/schema/OffsetFetch.h"
 #include "proto/stored_record.h"
-#include "proto_gen.h"
 
 #define NEVER INT64_MAX
 

@@ -6,6 +6,7 @@
 #pragma once
 #include "base/containers/map.h"
 #include "broker/services/step/step.h"
+#include "proto/schema/OffsetFetch.h"
 
 struct group;
 struct groups;

@@ -3,6 +3,12 @@
 #include "broker/services/group/membership.h"
 #include "broker/services/group/share_hooks.h"
 #include "proto/bigend.h"
+#include "proto/records/LegacyOffsetCommit.h"
+#include "proto/records/OffsetCommit.h"
+#include "proto/schema/Heartbeat.h"
+#include "proto/schema/JoinGroup.h"
+#include "proto/schema/LeaveGroup.h"
+#include "proto/schema/SyncGroup.h"
 
 /* All groups of one partition of __consumer_offsets. This file passes each request to its group, loads the
  * groups from the log, and finds the group whose deadline comes first. */

@@ -2,6 +2,13 @@
 #include "base/fairness/growth.h"
 #include "broker/services/group/membership.h"
 #include "proto/bigend.h"
+#include "proto/schema/AlterShareGroupOffsets.h"
+#include "proto/schema/ConsumerGroupHeartbeat.h"
+#include "proto/schema/JoinGroup.h"
+#include "proto/schema/OffsetCommit.h"
+#include "proto/schema/ShareGroupHeartbeat.h"
+#include "proto/schema/StreamsGroupHeartbeat.h"
+#include "proto/schema/SyncGroup.h"
 
 /* Refuses requests for which there is no memory (base/fairness/growth.h). The groups' heaps measure the memory in use. Only the growth by
  * one request is estimated, so errors of the estimates don't accumulate. */

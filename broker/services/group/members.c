@@ -1,6 +1,7 @@
 #include "base/check.h"
 #include "broker/services/group/group_internal.h"
 #include "broker/services/step/java_hash.h"
+#include "proto/schema/ConsumerProtocolSubscription.h"
 
 /* The members of a classic group, and the protocol that they choose. */
 

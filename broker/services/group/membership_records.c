@@ -1,6 +1,9 @@
 #include "base/check.h"
 #include "broker/services/group/membership.h"
 #include "proto/bigend.h"
+#include "proto/records/ConsumerGroupMemberMetadata.h"
+#include "proto/records/ConsumerGroupMetadata.h"
+#include "proto/records/ConsumerGroupTargetAssignmentMetadata.h"
 
 /* Keeps the members of consumer groups, share groups and streams groups, as their records say. The same code applies a record after an
  * append and when the log is loaded. Keys, and the record of the target's epoch, have the same fields in all three types. So the

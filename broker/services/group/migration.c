@@ -1,6 +1,13 @@
 #include "base/check.h"
 #include "broker/services/group/membership.h"
 #include "proto/bigend.h"
+#include "proto/schema/ConsumerGroupHeartbeat.h"
+#include "proto/schema/ConsumerProtocolAssignment.h"
+#include "proto/schema/ConsumerProtocolSubscription.h"
+#include "proto/schema/Heartbeat.h"
+#include "proto/schema/JoinGroup.h"
+#include "proto/schema/LeaveGroup.h"
+#include "proto/schema/SyncGroup.h"
 
 /* A group changes from the classic protocol to the new one (KIP-848), or back, while its members consume.
  *

@@ -2,6 +2,11 @@
 #include "base/time.h"
 #include "broker/services/group/group_internal.h"
 #include "broker/services/step/java_hash.h"
+#include "proto/records/OffsetCommit.h"
+#include "proto/schema/DeleteGroups.h"
+#include "proto/schema/OffsetCommit.h"
+#include "proto/schema/OffsetDelete.h"
+#include "proto/schema/OffsetFetch.h"
 
 /* Decides OffsetCommit, OffsetFetch, OffsetDelete and DeleteGroups. Deletes offsets that have expired or whose
  * topic was deleted. Each change is written as a record; committed.c applies the records of offsets. */

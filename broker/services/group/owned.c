@@ -1,6 +1,7 @@
 /* Decides ListOwned and RemoveOwned for groups. */
 #include "broker/services/group/group_internal.h"
 #include "broker/services/step/owned_items.h"
+#include "proto/schema/ListOwned.h"
 
 static bool is_owned_by(const struct group *g, struct slice user)
 {

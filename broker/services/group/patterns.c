@@ -2,6 +2,8 @@
 #include "broker/services/group/group_internal.h"
 #include "proto/bigend.h"
 #include "proto/order.h"
+#include "proto/records/ConsumerGroupRegularExpression.h"
+#include "proto/schema/ConsumerGroupHeartbeat.h"
 #include <stdlib.h>
 
 /* Sets of topic names, and subscriptions by regular expression. A member's heartbeat finds the topics that match

@@ -6,7 +6,7 @@
 #pragma once
 #include "broker/services/step/step.h"
 #include "proto/owned_codes.h"
-#include "proto_gen.h"
+#include "proto/schema/ListOwned.h"
 
 enum { OWNED_PAGE_BYTES = 128 * 1024, OWNED_PAGE_VISITS = 20000 };
 

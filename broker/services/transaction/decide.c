@@ -1,6 +1,10 @@
 #include "base/check.h"
 #include "base/fairness/growth.h"
 #include "broker/services/transaction/transaction_internal.h"
+#include "proto/records/TransactionLog.h"
+#include "proto/schema/AddPartitionsToTxn.h"
+#include "proto/schema/EndTxn.h"
+#include "proto/schema/InitProducerId.h"
 
 /* Decides the next state of a transaction: after a request, after a timeout, and when its markers are written.
  * The transaction in memory doesn't change here: the new state is a record.

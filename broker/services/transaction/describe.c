@@ -1,6 +1,12 @@
 #include "base/check.h"
 #include "broker/services/step/owned_items.h"
 #include "broker/services/transaction/transaction_internal.h"
+#include "proto/records/TransactionLog.h"
+#include "proto/schema/AddPartitionsToTxn.h"
+#include "proto/schema/DescribeTransactions.h"
+#include "proto/schema/EndTxn.h"
+#include "proto/schema/InitProducerId.h"
+#include "proto/schema/ListTransactions.h"
 #include <stdlib.h>
 
 /* Decides ListTransactions and DescribeTransactions, and fills in the errors of all transaction APIs. */

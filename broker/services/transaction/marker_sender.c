@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "broker/peer/sender.h"
 #include "net/backoff.h"
-#include "proto_gen.h"
+#include "proto/schema/WriteTxnMarkers.h"
 
 enum {
     REQUESTS_MAX = 4,  /* in flight to one leader, on one channel */

@@ -1,6 +1,7 @@
 /* Decides ListOwned and RemoveOwned for transactional ids. */
 #include "broker/services/step/owned_items.h"
 #include "broker/services/transaction/transaction_internal.h"
+#include "proto/schema/ListOwned.h"
 
 static bool is_owned_by(const struct transaction *t, struct slice user)
 {

@@ -1,5 +1,6 @@
 #include "broker/services/transaction/transaction_internal.h"
 #include "proto/order.h"
+#include "proto/records/TransactionLog.h"
 #include <stdlib.h>
 
 /* The partitions of a transaction: topics by name, and the partition numbers of each, both sorted. */

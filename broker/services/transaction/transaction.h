@@ -19,6 +19,7 @@
  *            fenced and its open transaction has ended. */
 #pragma once
 #include "broker/services/step/step.h"
+#include "proto/schema/ListTransactions.h"
 
 struct ListTransactionsRequest;
 struct ListTransactionsResponse;
@@ -33,7 +34,7 @@ struct transaction_config {
     size_t new_id_max_bytes;   /* max.new.id.bytes */
     size_t request_max;        /* the memory of one request; 0: no limit */
     struct accounts *accounts; /* of the owners (step/owner.h) */
-    size_t memory_max;         /* for the heap of transactions_new(), as base/fairness/growth.h says; 0: no limit */
+    size_t memory_max; /* for the heap of transactions_new(), as base/fairness/growth.h says; 0: no limit */
 };
 
 /* `in` and `out` of a struct step_request are the generated structs of its `api`:

@@ -5,7 +5,8 @@
 #include "broker/node/node.h"
 #include "broker/services/coordinator/coordinator.h"
 #include "metadata/program.h"
-#include "proto_gen.h"
+#include "proto/keys.h"
+#include "proto/wire.h"
 #include <stdlib.h>
 
 enum {

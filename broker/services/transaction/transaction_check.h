@@ -23,6 +23,7 @@
 #pragma once
 #include "broker/data/replica/verification.h"
 #include "broker/peer/sender.h"
+#include "proto/schema/AddPartitionsToTxn.h"
 
 struct AddPartitionsToTxnResponse;
 

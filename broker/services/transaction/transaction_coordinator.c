@@ -5,7 +5,7 @@
 #include "broker/services/transaction/commit_hold.h"
 #include "broker/services/transaction/marker_sender.h"
 #include "metadata/features.h"
-#include "proto_gen.h"
+#include "proto/schema/EndTxn.h"
 
 /* State that the transaction coordinators of one serving loop share. */
 struct transaction_shared {

@@ -9,8 +9,9 @@
 #include "base/containers/map.h"
 #include "broker/services/step/owner.h"
 #include "broker/services/transaction/transaction.h"
+#include "proto/records/TransactionLog.h"
+#include "proto/schema/AddPartitionsToTxn.h"
 #include "proto/transaction_status.h"
-#include "proto_gen.h"
 
 /* True while markers are being written. */
 static inline bool is_ending(int8_t status)

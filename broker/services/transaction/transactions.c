@@ -1,5 +1,6 @@
 #include "base/check.h"
 #include "broker/services/transaction/transaction_internal.h"
+#include "proto/records/TransactionLog.h"
 #include "proto/stored_record.h"
 
 /* All transactional ids of one partition of __transaction_state. This file hands each request to its function,

@@ -2,7 +2,21 @@
  *   wire_gen make SEED ROUNDS   writes lines: message, version, hex, JSON (with tabs between), of random values
  *   wire_gen check FILE         reads lines: message, version, hex; each must come back byte for byte */
 #include "broker/request/request.h"
-#include "proto_gen.h"
+#include "proto/records/ConfigRecord.h"
+#include "proto/records/PartitionChangeRecord.h"
+#include "proto/records/PartitionRecord.h"
+#include "proto/records/TopicRecord.h"
+#include "proto/records/TransactionLog.h"
+#include "proto/schema/BalancerStatus.h"
+#include "proto/schema/BrokerHeartbeat.h"
+#include "proto/schema/BrokerRegistration.h"
+#include "proto/schema/DescribeCluster.h"
+#include "proto/schema/Envelope.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/InitializeShareGroupState.h"
+#include "proto/schema/KRaftVersionRecord.h"
+#include "proto/schema/ListPartitionReassignments.h"
+#include "proto/schema/SnapshotHeaderRecord.h"
 #include "tests/wire/random.h"
 #include <stdlib.h>
 

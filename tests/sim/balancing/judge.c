@@ -2,6 +2,7 @@
 #include "judge.h"
 #include "decisions.h"
 #include "metadata/election/witnesses.h"
+#include "proto/records/ConfigRecord.h"
 
 /* A round works on what the brokers have reported a moment ago. */
 static const int64_t NOTICE_NS = 1000000000;

@@ -1,6 +1,10 @@
 /* See operator.h. Each task is a client of its own, so that none waits for another's timeout. */
 #include "operator.h"
 #include "judge.h"
+#include "proto/schema/AlterPartitionReassignments.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
+#include "proto/schema/Produce.h"
 #include "tests/sim/clients/caller.h"
 
 #define DOOMED_TOPIC "doomed"

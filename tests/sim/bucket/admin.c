@@ -1,5 +1,11 @@
 /* The administrator creates and deletes topics, deletes records, turns tiering on and off, and moves replicas. */
 #include "clients.h"
+#include "proto/schema/AlterPartitionReassignments.h"
+#include "proto/schema/AlterTier.h"
+#include "proto/schema/DeleteRecords.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
+#include "proto/schema/UpdateFeatures.h"
 #include "tests/sim/tally.h"
 
 enum { REPLICAS = 3, RESOURCE_TOPIC = 2, TIERING_LEVEL = 2 };

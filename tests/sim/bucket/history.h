@@ -13,6 +13,7 @@
  * RISKY may lose records whenever its leader changes, except those that are tiered.
  * Memory: everything stays until the heap is dropped. */
 #pragma once
+#include "proto/schema/AlterTier.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/transactions/producer.h"
 #include <inttypes.h>

@@ -1,5 +1,8 @@
 /* Consumers. They name the newest leader epoch, so a deposed leader can't respond with what it believes. */
 #include "clients.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/ListOffsets.h"
+#include "proto/schema/OffsetForLeaderEpoch.h"
 #include "tests/sim/tally.h"
 
 enum { EARLIEST = -2 };

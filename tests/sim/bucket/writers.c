@@ -1,6 +1,8 @@
 /* The idempotent producers, the transactional ones, and the copier. */
 #include "clients.h"
 #include "proto/bigend.h"
+#include "proto/schema/InitProducerId.h"
+#include "proto/schema/Produce.h"
 #include "tests/sim/tally.h"
 
 enum { ITEM_BYTES = 8, LARGE_VALUE_BYTES = 200000 };

@@ -1,6 +1,12 @@
 /* The admin client of clients.h. It sends one request at a time. */
 #include "base/check.h"
 #include "clients_internal.h"
+#include "proto/schema/CreatePartitions.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/DeleteRecords.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
+#include "proto/schema/Metadata.h"
 #include <stdio.h>
 
 static const int64_t TICK_NS = 150000000;

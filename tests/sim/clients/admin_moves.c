@@ -1,6 +1,9 @@
 /* The requests by which the admin client moves replicas: to other brokers, to other log directories, and with throttles. The
  * responses aren't checked, because any broker may be dead. scenario_replicas.c checks where the replicas are in the end. */
 #include "clients_internal.h"
+#include "proto/schema/AlterPartitionReassignments.h"
+#include "proto/schema/AlterReplicaLogDirs.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
 
 enum { TOPIC = 2 };
 

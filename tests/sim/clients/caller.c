@@ -1,6 +1,9 @@
 #include "caller.h"
 #include "base/check.h"
 #include "proto/batch.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/FindCoordinator.h"
+#include "proto/schema/Metadata.h"
 #include <stdlib.h>
 #include <string.h>
 

@@ -3,9 +3,9 @@
  * Memory: a request is embedded in its owner. It and its response stay valid until wire_request_drop().
  * Order:  responses arrive in request order. `done` runs once per request: with E_OK and `out`, or with the connection's error. */
 #pragma once
+#include "proto/schema/CreateTopics.h"
 #include "proto/wire.h"
 #include "tests/sim/sim.h"
-#include <proto_gen.h>
 
 struct wire;
 

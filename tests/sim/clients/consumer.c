@@ -2,6 +2,8 @@
 #include "base/check.h"
 #include "clients_internal.h"
 #include "proto/batch.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/ListOffsets.h"
 
 enum { FETCH_VERSION = 12, WAIT_MS_MAX = 3000, PART_BYTES = 60000, LATEST = -1, EARLIEST = -2, BY_TIME = 0 };
 /* Each kind of ListOffsets request uses its own version, so that the response handler can tell them apart. */

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "broker/api/handlers.h"
 #include "proto/field.h"
+#include "proto/schema/Produce.h"
 #include "tests/sim/scenario.h"
 #include "tests/wire/random.h"
 

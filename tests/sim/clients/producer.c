@@ -3,6 +3,8 @@
 #include "base/check.h"
 #include "clients_internal.h"
 #include "proto/batch.h"
+#include "proto/schema/InitProducerId.h"
+#include "proto/schema/Produce.h"
 
 enum { TRIES_MAX = 1000 };
 static const int64_t TICK_NS = 100000000;

@@ -1,6 +1,12 @@
 #include "admin_client_internal.h"
 #include "base/check.h"
 #include "broker/peer/controller_channel.h"
+#include "proto/schema/CreatePartitions.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/DescribeConfigs.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
+#include "proto/schema/Metadata.h"
 #include "tests/sim/node/weir_node.h"
 #include "tests/sim/scenario.h"
 #include <stdio.h>

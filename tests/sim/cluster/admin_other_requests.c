@@ -1,6 +1,12 @@
 /* Sends requests about leaders, replicas, features and brokers, and checks the responses. Some, such as AlterPartition, are normally
  * sent only by brokers; here a client sends them in a broker's name. */
 #include "admin_client_internal.h"
+#include "proto/schema/AlterPartition.h"
+#include "proto/schema/AlterPartitionReassignments.h"
+#include "proto/schema/BrokerHeartbeat.h"
+#include "proto/schema/ElectLeaders.h"
+#include "proto/schema/UnregisterBroker.h"
+#include "proto/schema/UpdateFeatures.h"
 #include "tests/sim/scenario.h"
 #include <stdio.h>
 

@@ -1,8 +1,11 @@
 #include "check_messages.h"
 #include "broker/control/liveness/liveness_verdict.h"
 #include "proto/bigend.h"
+#include "proto/schema/BrokerHeartbeat.h"
+#include "proto/schema/BrokerRegistration.h"
+#include "proto/schema/DefaultPrincipalData.h"
+#include "proto/schema/Envelope.h"
 #include "proto/wire.h"
-#include "proto_gen.h"
 #include "tests/sim/node/weir_node.h"
 #include "tests/sim/scenario.h"
 #include <stdio.h>

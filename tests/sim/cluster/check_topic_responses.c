@@ -2,6 +2,13 @@
  * a broker repeats a request whose response it lost, the request meets its own effect, as in Kafka: the topic exists, is unknown, or
  * already has the partitions. */
 #include "admin_client_internal.h"
+#include "proto/schema/CreatePartitions.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/DescribeCluster.h"
+#include "proto/schema/DescribeConfigs.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
+#include "proto/schema/Metadata.h"
 #include "tests/sim/node/weir_node.h"
 #include "tests/sim/scenario.h"
 #include <stdio.h>

@@ -1,4 +1,9 @@
 #include "committed_metadata.h"
+#include "proto/records/ClearElrRecord.h"
+#include "proto/records/ConfigRecord.h"
+#include "proto/records/FeatureLevelRecord.h"
+#include "proto/records/TopicRecord.h"
+#include "proto/records/UnregisterBrokerRecord.h"
 #include "tests/sim/scenario.h"
 #include <stdio.h>
 #include <string.h>

@@ -1,5 +1,13 @@
 #include "members.h"
 #include "base/check.h"
+#include "proto/schema/ConsumerGroupHeartbeat.h"
+#include "proto/schema/FindCoordinator.h"
+#include "proto/schema/Heartbeat.h"
+#include "proto/schema/JoinGroup.h"
+#include "proto/schema/LeaveGroup.h"
+#include "proto/schema/OffsetCommit.h"
+#include "proto/schema/OffsetFetch.h"
+#include "proto/schema/SyncGroup.h"
 #include "tests/sim/clients/clients_internal.h"
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,7 @@
 /* A healthy cluster with the default timeouts takes records with acks=all, and each broker leads a partition. Then one broker's disk fills or
  * hangs, or the other brokers can't reach it. It must give way in time, and stay out of the way until the fault ends. In other seeds all
  * disks fill or become slow, and no partition may go back and forth. */
+#include "proto/schema/Produce.h"
 #include "tests/sim/clients/caller.h"
 #include "tests/sim/damage/newest_metadata.h"
 #include "tests/sim/node/faults.h"

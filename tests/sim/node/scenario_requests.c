@@ -2,6 +2,11 @@
  * request ends. The node must stay ready and stop cleanly. */
 #include "base/check.h"
 #include "proto/batch.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/DescribeConfigs.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/Metadata.h"
+#include "proto/schema/Produce.h"
 #include "tests/sim/clients/pipeline.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/tally.h"

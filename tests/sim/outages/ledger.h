@@ -28,6 +28,7 @@
  *
  * Partitions have their numbers in the cluster_watch. A failure prints the partition's story first. */
 #pragma once
+#include "proto/schema/Fetch.h"
 #include "tests/sim/damage/bad_disks.h"
 
 enum { REPLICAS = 3 };

@@ -1,5 +1,6 @@
 /* Finds the copies of records on the disks, also behind damage. */
 #include "ledger_internal.h"
+#include "proto/schema/Fetch.h"
 #include <stdlib.h>
 #include <sys/param.h>
 

@@ -3,6 +3,7 @@
 #pragma once
 #include "ledger.h"
 #include "log/damage/ranges.h"
+#include "proto/schema/Fetch.h"
 #include "tests/sim/damage/stored_files.h"
 
 enum { BUCKETS = 1024 };

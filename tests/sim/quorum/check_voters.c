@@ -1,5 +1,7 @@
 #include "check_voters.h"
-#include "proto_gen.h"
+#include "proto/schema/KRaftVersionRecord.h"
+#include "proto/schema/LeaderChangeMessage.h"
+#include "proto/schema/VotersRecord.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/tally.h"
 

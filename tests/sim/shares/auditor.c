@@ -1,6 +1,9 @@
 /* While the clients drain, the auditor repeats its audit until the group owes no record anything. An error only ends one audit. */
 #include "base/text/text.h"
 #include "clients.h"
+#include "proto/schema/DescribeShareGroupOffsets.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/ListOffsets.h"
 #include "tests/sim/scenario.h"
 
 enum { LATEST = -1, FETCH_BYTES = 100000, RETAINED_RECORDS = 20 /* take far less than retention.bytes */ };

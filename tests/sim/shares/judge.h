@@ -18,9 +18,10 @@
 #pragma once
 #include "base/containers/vector.h"
 #include "proto/batch.h"
+#include "proto/keys.h"
+#include "proto/wire.h"
 #include "tests/sim/damage/replica_files.h"
 #include "tests/sim/sim.h"
-#include <proto_gen.h>
 
 enum ack_type { ACK_GAP, ACK_ACCEPT, ACK_RELEASE, ACK_REJECT, ACK_RENEW };
 /* What a producer knows about a record. One outside of a transaction counts as committed. */

@@ -2,6 +2,9 @@
  * assigned partitions, and leaves one out for a moment after an error. So a deposed leader gets requests for as long as it serves them.
  * The assignor would rarely let members compete for records, so they also fetch each other's partitions, except while they drain. */
 #include "clients.h"
+#include "proto/schema/ShareAcknowledge.h"
+#include "proto/schema/ShareFetch.h"
+#include "proto/schema/ShareGroupHeartbeat.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/tally.h"
 

@@ -1,4 +1,8 @@
 #include "clients.h"
+#include "proto/schema/DeleteRecords.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
+#include "proto/schema/Produce.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/tally.h"
 #include <stdio.h>

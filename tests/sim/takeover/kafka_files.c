@@ -1,5 +1,10 @@
 #include "base/check.h"
 #include "kafka.h"
+#include "proto/schema/KRaftVersionRecord.h"
+#include "proto/schema/LeaderChangeMessage.h"
+#include "proto/schema/SnapshotFooterRecord.h"
+#include "proto/schema/SnapshotHeaderRecord.h"
+#include "proto/schema/VotersRecord.h"
 #include "tests/sim/node/weir_node.h"
 #include <stdlib.h>
 

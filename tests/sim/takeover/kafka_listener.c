@@ -3,6 +3,9 @@
 #include "base/check.h"
 #include "kafka.h"
 #include "proto/bigend.h"
+#include "proto/schema/ApiVersions.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/FetchSnapshot.h"
 #include "tests/sim/node/weir_node.h"
 #include "tests/sim/tally.h"
 

@@ -1,4 +1,6 @@
 #include "log_tree.h"
+#include "proto/schema/LeaderChangeMessage.h"
+#include "proto/schema/VotersRecord.h"
 #include <stdio.h>
 #include <stdlib.h>
 

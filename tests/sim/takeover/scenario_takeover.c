@@ -8,6 +8,8 @@
  *         without one voter, and every node reaches the newest metadata. */
 #include "base/trace.h"
 #include "judge.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
+#include "proto/schema/ListConfigResources.h"
 #include "quorum/takeover.h"
 #include "tests/sim/clients/caller.h"
 #include "tests/sim/node/faults.h"

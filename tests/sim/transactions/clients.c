@@ -1,6 +1,7 @@
 #include "clients.h"
 #include "base/check.h"
 #include "base/err.h"
+#include "proto/schema/CreateTopics.h"
 #include "tests/sim/scenario.h"
 #include <stdio.h>
 #include <stdlib.h>

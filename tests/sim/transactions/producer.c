@@ -3,6 +3,14 @@
 #include "base/err.h"
 #include "proto/batch.h"
 #include "proto/bigend.h"
+#include "proto/schema/AddOffsetsToTxn.h"
+#include "proto/schema/AddPartitionsToTxn.h"
+#include "proto/schema/EndTxn.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/InitProducerId.h"
+#include "proto/schema/OffsetFetch.h"
+#include "proto/schema/Produce.h"
+#include "proto/schema/TxnOffsetCommit.h"
 #include "tests/sim/scenario.h"
 #include <stdlib.h>
 

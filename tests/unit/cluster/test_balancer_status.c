@@ -1,6 +1,7 @@
 /* What the tools and the status page make of the balancer's report. */
 #include "cluster/balancer_status.h"
 #include "cluster/diagnosis.h"
+#include "proto/schema/BalancerStatus.h"
 #include "tests/check.h"
 
 /* The report keeps its bytes. Its moves and pauses are no findings, and an obstacle is one only while the balancer is on. */

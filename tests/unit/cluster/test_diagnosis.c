@@ -1,8 +1,9 @@
 #include "broker/monitor/status.h"
 #include "cluster/diagnosis.h"
 #include "metadata/election/election.h"
+#include "proto/schema/DescribeLogDirs.h"
+#include "proto/schema/NodeStatus.h"
 #include "tests/check.h"
-#include <proto_gen.h>
 
 /* Three brokers and one partition, which has a replica on each of them and min.insync.replicas=2. */
 struct world {

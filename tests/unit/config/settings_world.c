@@ -1,4 +1,5 @@
 #include "tests/unit/config/settings_world.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
 #include "tests/unit/broker/support/certificates.h"
 
 int16_t node_alter(struct node_world *w, int wire, enum config_resource type, const char *resource,

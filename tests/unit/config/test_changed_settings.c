@@ -1,6 +1,7 @@
 /* What changes of a broker's settings do in a whole node, and which ones it refuses. */
 #include "broker/request/internal.h"
 #include "net/client/client_security.h"
+#include "proto/schema/Fetch.h"
 #include "tests/unit/config/settings_world.h"
 #include <signal.h>
 #include <sys/wait.h>

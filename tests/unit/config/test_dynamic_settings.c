@@ -2,6 +2,15 @@
  * node does that work again, with the same partitions, groups and members. Code that has kept the old value doesn't read the new one.
  * A new row is tested by itself. If only some kind of work needs it, add that to WORK. */
 #include "config/rows.h"
+#include "proto/schema/AlterPartitionReassignments.h"
+#include "proto/schema/AlterReplicaLogDirs.h"
+#include "proto/schema/ConsumerGroupHeartbeat.h"
+#include "proto/schema/FindCoordinator.h"
+#include "proto/schema/GetTelemetrySubscriptions.h"
+#include "proto/schema/Scrub.h"
+#include "proto/schema/ShareGroupHeartbeat.h"
+#include "proto/schema/StreamsGroupHeartbeat.h"
+#include "proto/schema/UpdateFeatures.h"
 #include "proto/scrub_codes.h"
 #include "tests/sim/bucket/s3_server.h"
 #include "tests/unit/broker/services/share/share_world.h"

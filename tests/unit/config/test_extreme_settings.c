@@ -1,7 +1,7 @@
 /* Settings that clients can change, with the most extreme values that are accepted. They are in the metadata, so a value that crashes a
  * broker would crash every broker, and again after each restart. */
 #include "config/config.h"
-#include "proto_gen.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
 #include "tests/unit/broker/support/node_world.h"
 
 static const struct extreme {

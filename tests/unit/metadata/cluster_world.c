@@ -1,6 +1,11 @@
 #include "tests/unit/metadata/cluster_world.h"
 #include "base/check.h"
 #include "metadata/image_check.h"
+#include "proto/schema/AlterPartition.h"
+#include "proto/schema/BrokerRegistration.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
+#include "proto/schema/UpdateFeatures.h"
 
 enum { ELECTION_TIMEOUT_MS = 5000 };
 

@@ -4,6 +4,7 @@
 #include "metadata/decide/change.h"
 #include "metadata/election/reported_logs.h"
 #include "metadata/invariant.h"
+#include "proto/schema/BrokerHeartbeat.h"
 #include "tests/unit/metadata/meta_world.h"
 
 struct cluster {

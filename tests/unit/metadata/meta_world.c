@@ -1,6 +1,17 @@
 #include "tests/unit/metadata/meta_world.h"
 #include "base/check.h"
 #include "metadata/decide/change.h"
+#include "proto/records/AccessControlEntryRecord.h"
+#include "proto/records/ConfigRecord.h"
+#include "proto/records/DelegationTokenRecord.h"
+#include "proto/records/FeatureLevelRecord.h"
+#include "proto/records/ProducerIdsRecord.h"
+#include "proto/records/RemoveUserScramCredentialRecord.h"
+#include "proto/records/TopicRecord.h"
+#include "proto/records/UnregisterBrokerRecord.h"
+#include "proto/records/UserScramCredentialRecord.h"
+#include "proto/schema/BrokerHeartbeat.h"
+#include "proto/schema/BrokerRegistration.h"
 
 static struct uuid random_uuid(struct test_random *r)
 {

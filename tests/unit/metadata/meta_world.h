@@ -1,7 +1,7 @@
 /* For tests of metadata: random records, and a controller whose batches the test commits by hand. */
 #pragma once
 #include "metadata/controller.h"
-#include "proto_gen.h"
+#include "proto/schema/CreateTopics.h"
 #include "tests/check.h"
 
 /* A random record that makes sense on `draft`; lists and names live in the arena. */

@@ -2,6 +2,8 @@
 #include "base/text/ip.h"
 #include "cluster_world.h"
 #include "metadata/image.h"
+#include "proto/schema/CreateAcls.h"
+#include "proto/schema/DeleteAcls.h"
 #include <time.h>
 
 static const uint8_t CLIENT_IP[16] = {[10] = 0xff, 0xff, 10, 0, 0, 7};

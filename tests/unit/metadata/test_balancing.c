@@ -1,5 +1,11 @@
 /* The balancer's list of its own moves, and its decision. cluster_text() returns "replicas/ISR leader epoch …". */
 #include "metadata/balancing.h"
+#include "proto/schema/AlterConfigs.h"
+#include "proto/schema/AlterPartitionReassignments.h"
+#include "proto/schema/BrokerHeartbeat.h"
+#include "proto/schema/CreatePartitions.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
 #include "tests/unit/metadata/cluster_world.h"
 
 #define ID     "AQAAAAAAAAAAAAAAAAAAAA"

@@ -1,3 +1,8 @@
+#include "proto/schema/BrokerHeartbeat.h"
+#include "proto/schema/BrokerRegistration.h"
+#include "proto/schema/ControllerRegistration.h"
+#include "proto/schema/UnregisterBroker.h"
+#include "proto/schema/UnregisterController.h"
 #include "tests/unit/metadata/cluster_world.h"
 
 /* Registration, heartbeats, shutdown and fencing of brokers, and registration of controllers. */

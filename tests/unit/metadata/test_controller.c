@@ -1,3 +1,12 @@
+#include "proto/schema/AllocateProducerIds.h"
+#include "proto/schema/AlterConfigs.h"
+#include "proto/schema/AlterUserScramCredentials.h"
+#include "proto/schema/BrokerHeartbeat.h"
+#include "proto/schema/BrokerRegistration.h"
+#include "proto/schema/CreatePartitions.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
 #include "tests/unit/metadata/meta_world.h"
 
 static void check_text(struct slice got, const char *want)

@@ -1,6 +1,13 @@
 /* Long decisions run in steps. No step exceeds the work limit, whatever the request holds, and the result is the same as without
  * steps. */
 #include "metadata/decide/decide.h"
+#include "proto/schema/AlterConfigs.h"
+#include "proto/schema/AlterUserScramCredentials.h"
+#include "proto/schema/CreatePartitions.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/ElectLeaders.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
 #include "tests/unit/metadata/meta_world.h"
 
 /* Wraps a decision to count its steps and measure the largest. */

@@ -1,4 +1,11 @@
 #include "metadata/program.h"
+#include "proto/schema/AlterUserScramCredentials.h"
+#include "proto/schema/BrokerHeartbeat.h"
+#include "proto/schema/BrokerRegistration.h"
+#include "proto/schema/ControllerRegistration.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
+#include "proto/schema/UnregisterBroker.h"
+#include "proto/schema/UpdateFeatures.h"
 #include "tests/unit/metadata/cluster_world.h"
 
 /* UpdateFeatures, and the rules for min.insync.replicas while ELR is enabled. */

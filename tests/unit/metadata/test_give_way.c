@@ -1,4 +1,6 @@
 /* What the controller does about the health problems that brokers report (metadata/broker_health.h, metadata/decide/change.h). */
+#include "proto/schema/AlterPartitionReassignments.h"
+#include "proto/schema/BrokerHeartbeat.h"
 #include "tests/unit/metadata/cluster_world.h"
 
 static const int32_t ONE_TWO_THREE[] = {1, 2, 3};

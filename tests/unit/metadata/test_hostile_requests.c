@@ -1,4 +1,10 @@
 /* Requests with extreme numbers and sizes. The follower of cluster_world.h must accept whatever the controller writes for them. */
+#include "proto/schema/AlterUserScramCredentials.h"
+#include "proto/schema/BrokerHeartbeat.h"
+#include "proto/schema/BrokerRegistration.h"
+#include "proto/schema/ControllerRegistration.h"
+#include "proto/schema/CreatePartitions.h"
+#include "proto/schema/UpdateFeatures.h"
 #include "tests/unit/metadata/cluster_world.h"
 #include <math.h>
 

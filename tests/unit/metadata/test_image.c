@@ -3,6 +3,7 @@
 #include "metadata/snapshot.h"
 #include "proto/batch.h"
 #include "proto/bigend.h"
+#include "proto/records/TopicRecord.h"
 #include "tests/unit/metadata/meta_world.h"
 
 enum { OLD_MAX = 12 };

@@ -2,7 +2,7 @@
 #include "metadata/image_check.h"
 #include "metadata/states.h"
 #include "proto/varint.h"
-#include "proto_gen.h"
+#include "proto/wire.h"
 #include "tests/unit/metadata/meta_world.h"
 #include "tests/wire/random.h"
 

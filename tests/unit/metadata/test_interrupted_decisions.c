@@ -1,4 +1,7 @@
 /* A controller fails between the batches of one decision. These tests check how the next controller recovers. */
+#include "proto/schema/AssignReplicasToDirs.h"
+#include "proto/schema/BrokerHeartbeat.h"
+#include "proto/schema/UnregisterBroker.h"
 #include "tests/unit/metadata/cluster_world.h"
 
 enum { PARTITIONS = 2500 };

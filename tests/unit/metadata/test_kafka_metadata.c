@@ -1,6 +1,11 @@
 /* Metadata that only Kafka's controllers write, and metadata that weir's must not write because Kafka would fail on it. */
 #include "metadata/image_check.h"
 #include "metadata/voters.h"
+#include "proto/records/ConfigRecord.h"
+#include "proto/schema/AlterClientQuotas.h"
+#include "proto/schema/AlterConfigs.h"
+#include "proto/schema/AlterUserScramCredentials.h"
+#include "proto/schema/VotersRecord.h"
 #include "tests/unit/metadata/cluster_world.h"
 
 #define LIST(...)                                                                                            \

@@ -1,5 +1,9 @@
 /* Decisions that are larger than a batch. They are split by record count and by size, and become transactions if they must be
  * atomic. */
+#include "proto/records/ConfigRecord.h"
+#include "proto/schema/CreatePartitions.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
 #include "tests/unit/metadata/meta_world.h"
 
 /* Submits a topic of more partitions than a batch can hold. */

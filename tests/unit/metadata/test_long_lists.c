@@ -1,5 +1,8 @@
 /* Requests with very many entries, and settings whose values are lists. */
 #include "metadata/list_value.h"
+#include "proto/schema/AlterConfigs.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
 #include "tests/unit/metadata/meta_world.h"
 #include <time.h>
 

@@ -1,3 +1,9 @@
+#include "proto/schema/AlterPartition.h"
+#include "proto/schema/AlterPartitionReassignments.h"
+#include "proto/schema/AssignReplicasToDirs.h"
+#include "proto/schema/BrokerHeartbeat.h"
+#include "proto/schema/ElectLeaders.h"
+#include "proto/schema/ListPartitionReassignments.h"
 #include "tests/unit/metadata/cluster_world.h"
 
 /* Reassignments (KIP-455), log directories, and the placement of new partitions. cluster_text() returns "replicas/ISR leader epoch

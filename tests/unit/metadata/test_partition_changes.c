@@ -1,3 +1,6 @@
+#include "proto/schema/AlterPartition.h"
+#include "proto/schema/BrokerHeartbeat.h"
+#include "proto/schema/ElectLeaders.h"
 #include "tests/unit/metadata/cluster_world.h"
 
 /* How fencing, unfencing, AlterPartition and ElectLeaders change the ISR and the leader, with and without ELR. cluster_text() returns

@@ -1,5 +1,6 @@
 /* Decisions that visit every partition run in steps, and have the same result as without steps. */
 #include "base/check.h"
+#include "proto/schema/BrokerHeartbeat.h"
 #include "tests/unit/metadata/cluster_world.h"
 
 enum { PARTITIONS = 3000, TURNS_MIN = 3 /* a step looks at 1,200 partitions at most */ };

@@ -1,6 +1,7 @@
 /* Which quota applies to a client, and how long the client has to wait. */
 #include "meta_world.h"
 #include "metadata/quota.h"
+#include "proto/schema/AlterClientQuotas.h"
 
 static void set(struct image *i, struct free_list *g, const char *user, const char *client, double value)
 {

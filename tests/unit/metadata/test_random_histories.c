@@ -1,3 +1,10 @@
+#include "proto/schema/AlterPartition.h"
+#include "proto/schema/AlterPartitionReassignments.h"
+#include "proto/schema/AssignReplicasToDirs.h"
+#include "proto/schema/BrokerHeartbeat.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/ElectLeaders.h"
+#include "proto/schema/UnregisterBroker.h"
 #include "tests/unit/metadata/cluster_world.h"
 
 /* Runs random operations of brokers, leaders and operators. After each one, cluster_call() checks the image's invariants, and that

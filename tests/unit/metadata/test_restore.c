@@ -1,6 +1,8 @@
 /* The controller's part of `weir restore`. */
 #include "meta_world.h"
 #include "proto/restore_codes.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/RestoreMetadata.h"
 
 /* Counts the topics that are created until the memory is full. */
 static int fill(struct ctl_world *w, bool restores)

@@ -1,5 +1,9 @@
 /* AlterTier, and the settings of tiered topics. Broker 1 leads all partitions of the topic t. */
 #include "metadata/kinds/tiers.h"
+#include "proto/schema/AlterTier.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
+#include "proto/schema/UpdateFeatures.h"
 #include "tests/unit/metadata/meta_world.h"
 
 enum { LEADER = 1, OPERATOR = -1 };

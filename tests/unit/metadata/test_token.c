@@ -1,4 +1,8 @@
 #include "metadata/token.h"
+#include "proto/schema/CreateDelegationToken.h"
+#include "proto/schema/ExpireDelegationToken.h"
+#include "proto/schema/RenewDelegationToken.h"
+#include "proto/schema/UpdateFeatures.h"
 #include "tests/unit/metadata/meta_world.h"
 
 static struct token_index hmacs;

@@ -1,5 +1,9 @@
 /* Who is a witness (metadata/election/witnesses.h), and which reports of logs the controller uses (metadata/election/reported_logs.h). */
 #include "metadata/election/witnesses.h"
+#include "proto/schema/AlterPartitionReassignments.h"
+#include "proto/schema/BrokerHeartbeat.h"
+#include "proto/schema/ElectLeaders.h"
+#include "proto/schema/UnregisterBroker.h"
 #include "tests/unit/metadata/cluster_world.h"
 
 static void start(struct cluster *c, const char *min_isr)

@@ -1,4 +1,6 @@
 #include "net/client/client.h"
+#include "proto/schema/ApiVersions.h"
+#include "proto/schema/Metadata.h"
 #include "tests/unit/broker/support/net_world.h"
 
 /* A tool on node 2 that talks to the node of net_world. */

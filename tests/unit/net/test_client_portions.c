@@ -1,8 +1,9 @@
 /* The client sends long requests in portions, so that tools work with a large cluster. */
 #include "net/client/client.h"
 #include "proto/field.h"
+#include "proto/keys.h"
+#include "proto/wire.h"
 #include "tests/unit/broker/support/node_world.h"
-#include <proto_gen.h>
 #include <stdlib.h>
 
 enum { NAMES = 60000 }; /* more than one request may have */

@@ -1,5 +1,9 @@
 #include "proto/bigend.h"
-#include "proto_gen.h"
+#include "proto/records/OffsetCommit.h"
+#include "proto/schema/ApiVersions.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/Heartbeat.h"
+#include "proto/schema/Metadata.h"
 #include "tests/check.h"
 
 struct world {

@@ -1,7 +1,7 @@
 #include "base/check.h"
+#include "proto/all_messages.h"
 #include "proto/bigend.h"
 #include "proto/varint.h"
-#include "proto_gen.h"
 #include "tests/wire/random.h"
 
 struct world {

@@ -1,6 +1,7 @@
 #include "base/trace.h"
 #include "broker/control/controller/control.h"
 #include "metadata/features.h"
+#include "proto/records/UserScramCredentialRecord.h"
 #include "quorum/initial_features.h"
 #include "tests/check.h"
 #include "tests/sim/node/weir_node.h"

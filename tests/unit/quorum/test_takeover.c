@@ -1,6 +1,7 @@
 /* The takeover from Kafka's controllers. weir writes the logs here, and a quorum-state of Kafka's then makes them Kafka's. The simulator's
  * scenario has the logs that only Kafka writes. */
 #include "base/trace.h"
+#include "proto/schema/VotersRecord.h"
 #include "quorum/recover.h"
 #include "quorum/stamp.h"
 #include "quorum/takeover.h"

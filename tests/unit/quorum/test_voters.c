@@ -1,6 +1,6 @@
 /* Voters are added and removed while nodes stop and crash. Acknowledged entries must survive, and all nodes must agree on the voters. */
 #include "base/trace.h"
-#include "proto_gen.h"
+#include "proto/wire.h"
 #include "tests/unit/quorum/voters_world.h"
 
 static void add_voter(struct vworld *w, int node)

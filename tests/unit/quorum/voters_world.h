@@ -2,7 +2,8 @@
  * delivers messages as they are sent, and responds to a fetch when there is something new. */
 #pragma once
 #include "metadata/batches.h"
-#include "proto_gen.h"
+#include "proto/keys.h"
+#include "proto/wire.h"
 #include "quorum/message_kinds.h"
 #include "quorum/quorum.h"
 #include "tests/check.h"

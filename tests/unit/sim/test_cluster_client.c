@@ -1,4 +1,6 @@
 /* Tests rules that the admin clients of the `cluster` scenario must follow, because the scenario's checks rely on them. */
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/DeleteTopics.h"
 #include "tests/check.h"
 #include "tests/sim/cluster/admin_client_internal.h"
 #include "tests/sim/node/weir_node.h"

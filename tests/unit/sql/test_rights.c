@@ -1,5 +1,6 @@
 /* A server's copy of the ACLs. */
 #include "metadata/acl.h"
+#include "proto/schema/DescribeAcls.h"
 #include "sql/server/rights.h"
 #include "tests/check.h"
 

@@ -2,7 +2,7 @@
 #include "proto/batch.h"
 #include "proto/bigend.h"
 #include "proto/field.h"
-#include "proto_gen.h"
+#include "proto/schema/ApiVersions.h"
 #include <math.h>
 #include <strings.h>
 

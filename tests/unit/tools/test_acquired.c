@@ -1,3 +1,4 @@
+#include "proto/schema/ShareFetch.h"
 #include "tests/check.h"
 #include "tools/console/acquired.h"
 

@@ -1,7 +1,8 @@
 /* `weir metadata` reads from simulated controllers. The tests choose the leader, the size of the responses, and the errors. */
 #include "metadata/batches.h"
 #include "metadata/snapshot.h"
-#include "proto_gen.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/FetchSnapshot.h"
 #include "quorum/metadata_messages.h"
 #include "tests/sim/io/sim_impl.h"
 #include "tests/unit/tools/hostile_broker.h"

@@ -1,5 +1,7 @@
 /* The decisions of `weir migrate`: the phase and its advice, the brokers to replace, and the obstacles. */
 #include "base/text/properties.h"
+#include "proto/schema/ApiVersions.h"
+#include "proto/schema/DescribeConfigs.h"
 #include "tests/check.h"
 #include "tools/metadata/words.h"
 #include "tools/migrate/obstacles.h"

@@ -4,6 +4,7 @@
 #include "base/text/text.h"
 #include "base/time.h"
 #include "bucket/restore/restore.h"
+#include "proto/schema/Metadata.h"
 #include "tools/client/session.h"
 #include "tools/console/program/sql_cluster.h"
 #include "tools/console/program/tool.h"

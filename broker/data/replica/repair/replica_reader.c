@@ -1,6 +1,6 @@
 #include "broker/data/replica/repair/replica_reader.h"
 #include "broker/data/replica/partitions_internal.h"
-#include "proto_gen.h"
+#include "proto/schema/Fetch.h"
 
 enum {
     LARGE_BATCH_SHARE = 4,   /* a response may take 1/4 of the memory, because its first batch comes whole */

@@ -7,6 +7,7 @@
 #pragma once
 #include "broker/data/replica/repair/repair_rules.h"
 #include "broker/peer/channel.h"
+#include "proto/schema/ReadReplica.h"
 
 struct partition;
 struct partitions;

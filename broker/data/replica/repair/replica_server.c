@@ -1,7 +1,7 @@
 #include "broker/data/replica/repair/replica_server.h"
 #include "broker/data/replica/repair/repair.h"
 #include "log/damage/compare.h"
-#include "proto_gen.h"
+#include "proto/wire.h"
 
 /* Larger reads of tiny batches block the serving loop for too long. */
 enum { READ_BYTES_MAX = 1 << 20 };

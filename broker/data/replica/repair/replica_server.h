@@ -13,6 +13,7 @@
 #pragma once
 #include "broker/data/replica/records.h"
 #include "broker/data/replica/scatter.h"
+#include "proto/schema/ReadReplica.h"
 
 struct served_read {
     struct scatter_item item;

@@ -1,5 +1,6 @@
 #include "broker/data/replica/tier/starts.h"
 #include "broker/data/replica/partitions_internal.h"
+#include "proto/schema/AlterTier.h"
 
 enum { CHANGES_MAX = 1000, PAUSE_MS = 100 };
 

@@ -12,6 +12,7 @@
 #pragma once
 #include "broker/data/replica/tier/upload_rules.h"
 #include "bucket/format/catalog.h"
+#include "proto/schema/AlterTier.h"
 
 /* Clients can invent producer ids, and every reader of a catalog pays for them. So it keeps only the latest ones, and more for each open
  * transaction, since those are never evicted. */

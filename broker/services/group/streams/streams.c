@@ -1,6 +1,9 @@
 #include "base/fairness/growth.h"
 #include "broker/services/group/streams/streams_heartbeat.h"
 #include "broker/services/group/streams/streams_internal.h"
+#include "proto/records/StreamsGroupMemberMetadata.h"
+#include "proto/records/StreamsGroupTopology.h"
+#include "proto/schema/StreamsGroupHeartbeat.h"
 #include <stdlib.h>
 
 /* StreamsGroupHeartbeat (KIP-1071). The first member brings the application's topology. Each heartbeat then has the three steps of

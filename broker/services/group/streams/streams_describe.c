@@ -1,4 +1,7 @@
 #include "broker/services/group/streams/streams_internal.h"
+#include "proto/records/StreamsGroupMemberMetadata.h"
+#include "proto/schema/StreamsGroupDescribe.h"
+#include "proto/schema/StreamsGroupHeartbeat.h"
 
 /* Describes a streams group: to its members for interactive queries, and in StreamsGroupDescribe. */
 

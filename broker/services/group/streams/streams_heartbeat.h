@@ -1,6 +1,7 @@
 /* The core's `out` for a StreamsGroupHeartbeat. The core can't create topics, so it leaves that to the handler. */
 #pragma once
-#include "proto_gen.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/StreamsGroupHeartbeat.h"
 
 struct streams_heartbeat_result {
     struct StreamsGroupHeartbeatResponse response; /* first, so that group_refuse() can fill it */

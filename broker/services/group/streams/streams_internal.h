@@ -6,6 +6,7 @@
 #pragma once
 #include "broker/services/group/membership.h"
 #include "broker/services/group/streams/streams_topology.h"
+#include "proto/records/StreamsGroupMemberMetadata.h"
 
 enum {
     STREAMS_GROUP_RECORD = 17,

@@ -1,5 +1,10 @@
 #include "base/text/text.h"
 #include "broker/services/group/streams/streams_internal.h"
+#include "proto/records/StreamsGroupCurrentMemberAssignment.h"
+#include "proto/records/StreamsGroupMemberMetadata.h"
+#include "proto/records/StreamsGroupMetadata.h"
+#include "proto/records/StreamsGroupTargetAssignmentMember.h"
+#include "proto/records/StreamsGroupTopology.h"
 
 /* The records of a streams group: the five of membership.h, and its topology. The topology is written once, before all others. So
  * even in a compacted log it precedes the records that name its tasks. */

@@ -8,7 +8,8 @@
 #pragma once
 #include "broker/services/group/assignor.h"
 #include "proto/bigend.h"
-#include "proto_gen.h"
+#include "proto/records/StreamsGroupTopology.h"
+#include "proto/schema/CreateTopics.h"
 
 struct image;
 

@@ -7,6 +7,7 @@
 #pragma once
 #include "broker/peer/sender.h"
 #include "broker/services/registry/state/registry.h"
+#include "proto/schema/Registry.h"
 
 struct registry_call {
     struct RegistryRequest in;

@@ -4,6 +4,7 @@
  *   changed: User:ann from 192.0.2.8: SET_MODE REGISTRY mode=READONLY (unconfirmed) */
 #include "broker/request/audit.h"
 #include "broker/services/registry/rest/rest_internal.h"
+#include "proto/schema/Registry.h"
 
 /* NULL: the operation only reads. */
 static const char *change_name(const struct RegistryRequest *in)

@@ -2,6 +2,7 @@
 #include "base/fairness/account.h"
 #include "broker/services/registry/rest/rest_internal.h"
 #include "metadata/acl.h"
+#include "proto/schema/Registry.h"
 #include <stdarg.h>
 #include <stdio.h>
 

@@ -5,6 +5,7 @@
 #include "broker/request/caller.h"
 #include "broker/services/registry/calls/registry_calls.h"
 #include "broker/services/registry/rest/rest.h"
+#include "proto/schema/Registry.h"
 #include "schema/schema.h"
 
 typedef struct RegistryResponse_Entry registry_entry;

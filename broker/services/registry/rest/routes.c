@@ -1,5 +1,6 @@
 /* The routes of the REST API, and those of its requests that parse no schema. */
 #include "broker/services/registry/rest/rest_internal.h"
+#include "proto/schema/Registry.h"
 
 enum {
     SCHEMA_BODY_MAX = 2 * SCHEMA_TEXT_MAX,

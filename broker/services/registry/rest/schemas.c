@@ -4,6 +4,7 @@
  *                                                                     ▲                            │
  *                                                                     └─── with the fingerprint ───┘ */
 #include "broker/services/registry/rest/rest_internal.h"
+#include "proto/schema/Registry.h"
 
 enum { COMPARISONS_MAX = 50 /* while other clients register in the same subject */, OBJECTIONS_MAX = 5 };
 

@@ -1,6 +1,7 @@
 /* Decides the registry's requests: registrations, deletions and changes of settings here, and the others in reads.c. */
 #include "base/text/utf8.h"
 #include "broker/services/registry/state/registry_internal.h"
+#include "proto/schema/Registry.h"
 
 /* ---- what every change has to pass ---- */
 

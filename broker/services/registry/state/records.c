@@ -12,6 +12,7 @@
  * other contexts have ids of their own, and are skipped. */
 #include "base/text/text.h"
 #include "broker/services/registry/state/registry_internal.h"
+#include "proto/schema/Registry.h"
 
 #define OWN_SUBJECT "weir"
 enum { OWN_FORMAT = 1 };

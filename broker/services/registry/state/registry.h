@@ -13,7 +13,7 @@
 #pragma once
 #include "broker/services/step/step.h"
 #include "config/topic_config.h"
-#include "proto_gen.h"
+#include "proto/schema/Registry.h"
 #include "schema/work.h"
 
 enum {

@@ -1,6 +1,7 @@
 #include "broker/services/registry/state/registry_coordinator.h"
 #include "broker/services/coordinator/calls.h"
 #include "config/topic_config.h"
+#include "proto/schema/Registry.h"
 
 enum err registry_admit_produce(struct serving_loop *owner, const struct partition_id *id)
 {

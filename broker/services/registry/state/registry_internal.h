@@ -4,6 +4,7 @@
 #include "broker/services/registry/state/registry.h"
 #include "broker/services/step/owner.h"
 #include "metadata/pmap.h"
+#include "proto/schema/Registry.h"
 #include "schema/schema.h"
 
 typedef struct RegistryResponse_Entry registry_entry;

@@ -2,6 +2,7 @@
 #include "base/text/text.h"
 #include "base/text/utf8.h"
 #include "broker/services/registry/state/registry.h"
+#include "proto/schema/Registry.h"
 #include "schema/schema.h"
 
 static const char *const LEVELS[COMPAT_LEVELS] = {NULL,

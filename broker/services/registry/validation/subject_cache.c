@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "broker/services/registry/calls/registry_calls.h"
 #include "proto/order.h"
+#include "proto/schema/Registry.h"
 #include <stdlib.h>
 
 enum {

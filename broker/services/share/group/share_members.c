@@ -1,4 +1,6 @@
 #include "broker/services/share/group/share_internal.h"
+#include "proto/schema/ShareGroupDescribe.h"
+#include "proto/schema/ShareGroupHeartbeat.h"
 
 /* ShareGroupHeartbeat and ShareGroupDescribe. Epochs and target assignments work as in consumer.c. But members may share a partition, so
  * nothing is revoked: a member gets its whole target with its next heartbeat. Only initialized partitions are assigned

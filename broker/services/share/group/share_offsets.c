@@ -1,4 +1,8 @@
 #include "broker/services/share/group/share_internal.h"
+#include "proto/schema/AlterShareGroupOffsets.h"
+#include "proto/schema/DeleteGroups.h"
+#include "proto/schema/DeleteShareGroupOffsets.h"
+#include "proto/schema/DescribeShareGroupOffsets.h"
 
 /* An admin's requests about the offsets of a share group, and its deletion. The share coordinator has the offsets, so a request that
  * changes them waits for a task (share_progress.c). The group must be empty, and admits no member meanwhile. */

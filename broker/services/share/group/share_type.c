@@ -1,4 +1,9 @@
 #include "broker/services/share/group/share_internal.h"
+#include "proto/records/ShareGroupCurrentMemberAssignment.h"
+#include "proto/records/ShareGroupMemberMetadata.h"
+#include "proto/records/ShareGroupMetadata.h"
+#include "proto/records/ShareGroupStatePartitionMetadata.h"
+#include "proto/records/ShareGroupTargetAssignmentMember.h"
 
 /* The share group type (see group_type.h) and its records: the five of membership.h, and one with the progress of its partitions. */
 

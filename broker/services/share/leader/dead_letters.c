@@ -12,7 +12,8 @@
 #include "config/topic_config.h"
 #include "metadata/features.h"
 #include "metadata/topic_name.h"
-#include "proto_gen.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/Produce.h"
 
 enum {
     BUCKET_WAIT_MS = 900, /* other letters may wait meanwhile; the download goes on for the next attempt */

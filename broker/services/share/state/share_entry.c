@@ -1,7 +1,10 @@
 #include "broker/services/share/state/share_entry.h"
 #include "base/text/text.h"
 #include "proto/field.h"
-#include "proto_gen.h"
+#include "proto/records/ShareSnapshot.h"
+#include "proto/records/ShareUpdate.h"
+#include "proto/schema/ReadShareGroupState.h"
+#include "proto/schema/WriteShareGroupState.h"
 #include <stdio.h>
 
 /* ---- one partition ---- */

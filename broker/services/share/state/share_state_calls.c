@@ -4,7 +4,7 @@
 #include "broker/services/coordinator/coordinator.h"
 #include "broker/services/share/state/share_entry.h"
 #include "net/backoff.h"
-#include "proto_gen.h"
+#include "proto/schema/FindCoordinator.h"
 #include <stdlib.h>
 
 enum {

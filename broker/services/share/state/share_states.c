@@ -4,7 +4,8 @@
 #include "base/fairness/growth.h"
 #include "broker/services/step/owner.h"
 #include "metadata/program.h"
-#include "proto_gen.h"
+#include "proto/records/ShareSnapshot.h"
+#include "proto/records/ShareUpdate.h"
 
 enum share_record_type { SHARE_SNAPSHOT, SHARE_UPDATE };
 

@@ -1,4 +1,7 @@
 #include "base/trace.h"
+#include "proto/schema/DescribeConfigs.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
+#include "proto/schema/ListConfigResources.h"
 #include "tests/unit/broker/support/net_world.h"
 #include "tests/unit/broker/support/three_nodes_world.h"
 #include "tests/unit/config/config_world.h"

@@ -1,6 +1,7 @@
 /* Tests batches that are expensive to decompress or compress, on a whole node. The unpacker does that work in the background. */
 #include "base/compression/unpacker.h"
 #include "broker/node/node.h"
+#include "proto/schema/Produce.h"
 #include "tests/unit/broker/support/node_world.h"
 
 enum { MIB = 1 << 20, RESPONSE_MS = 5000 };

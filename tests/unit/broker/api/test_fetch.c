@@ -1,6 +1,8 @@
 /* Tests what a Fetch waits for, and what it leaves alone. */
 #include "broker/api/records/fetch_session.h"
 #include "broker/data/storage/store_internal.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/Produce.h"
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 

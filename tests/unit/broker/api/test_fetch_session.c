@@ -2,6 +2,7 @@
 #include "base/call.h"
 #include "base/check.h"
 #include "broker/api/records/fetch_session.h"
+#include "proto/schema/Fetch.h"
 #include "tests/unit/broker/support/node_world.h"
 #include <stdio.h>
 

@@ -1,4 +1,7 @@
 #include "broker/api/handlers.h"
+#include "proto/schema/DescribeCluster.h"
+#include "proto/schema/DescribeTopicPartitions.h"
+#include "proto/schema/Metadata.h"
 #include "tests/unit/broker/support/net_world.h"
 #include "tests/unit/config/config_world.h"
 

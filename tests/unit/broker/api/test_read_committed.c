@@ -1,5 +1,12 @@
 /* Tests which records a consumer with isolation.level=read_committed gets, and when. */
 #include "broker/data/storage/store_internal.h"
+#include "proto/schema/DescribeProducers.h"
+#include "proto/schema/EndTxn.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/FindCoordinator.h"
+#include "proto/schema/InitProducerId.h"
+#include "proto/schema/ListOffsets.h"
+#include "proto/schema/Produce.h"
 #include "tests/unit/broker/support/node_world.h"
 
 struct fixture {

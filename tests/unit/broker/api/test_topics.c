@@ -1,4 +1,9 @@
 /* Tests CreateTopics, DeleteTopics, CreatePartitions and automatic topic creation on a whole node. */
+#include "proto/schema/CreatePartitions.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/DescribeConfigs.h"
+#include "proto/schema/Metadata.h"
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/config/config_world.h"
 

@@ -1,4 +1,6 @@
 /* Tests WriteTxnMarkers: a marker must reach all in-sync replicas of a partition before it is acknowledged. */
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/WriteTxnMarkers.h"
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 #include "tests/unit/broker/support/three_nodes_world.h"

@@ -7,9 +7,14 @@
 #include "broker/monitor/status.h"
 #include "broker/monitor/system.h"
 #include "broker/node/health_problem.h"
+#include "proto/schema/ConsumerGroupHeartbeat.h"
+#include "proto/schema/FindCoordinator.h"
+#include "proto/schema/JoinGroup.h"
+#include "proto/schema/NodeStatus.h"
+#include "proto/schema/OffsetCommit.h"
+#include "proto/schema/ShareFetch.h"
 #include "tests/unit/broker/services/share/share_world.h"
 #include "tests/unit/config/settings_world.h"
-#include <proto_gen.h>
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,4 +1,11 @@
 /* Users pay for their groups and transactional ids (broker/services/step/owner.h), and none can take the room of the others (base/fairness/growth.h). */
+#include "proto/schema/AlterConfigs.h"
+#include "proto/schema/AlterShareGroupOffsets.h"
+#include "proto/schema/FindCoordinator.h"
+#include "proto/schema/InitProducerId.h"
+#include "proto/schema/JoinGroup.h"
+#include "proto/schema/ListGroups.h"
+#include "proto/schema/ListTransactions.h"
 #include "tests/unit/broker/services/group/group_client.h"
 #include "tests/unit/broker/services/transaction/transaction_world.h"
 #include "tests/unit/broker/support/node_world.h"

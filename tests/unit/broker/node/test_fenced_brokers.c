@@ -1,3 +1,4 @@
+#include "proto/schema/Metadata.h"
 #include "tests/unit/broker/support/three_nodes_world.h"
 
 static int brokers_listed_with_topics(struct three_nodes *w, int i)

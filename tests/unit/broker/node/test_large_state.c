@@ -5,6 +5,11 @@
 #include "broker/services/transaction/marker_sender.h"
 #include "broker/services/transaction/transaction_internal.h"
 #include "proto/bigend.h"
+#include "proto/records/TransactionLog.h"
+#include "proto/schema/ConsumerGroupHeartbeat.h"
+#include "proto/schema/JoinGroup.h"
+#include "proto/schema/LeaveGroup.h"
+#include "proto/schema/OffsetCommit.h"
 #include "tests/unit/broker/services/group/group_world.h"
 #include <time.h>
 

@@ -1,5 +1,6 @@
 /* The coordinators list what a user owns, and remove only what is idle (broker/services/step/owned_items.h). */
 #include "broker/services/step/owned_items.h"
+#include "proto/schema/ShareGroupHeartbeat.h"
 #include "tests/unit/broker/services/group/group_world.h"
 #include "tests/unit/broker/services/transaction/transaction_world.h"
 

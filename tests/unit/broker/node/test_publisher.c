@@ -3,6 +3,7 @@
 #include "broker/control/controller/control.h"
 #include "broker/node/node.h"
 #include "metadata/decide/decide.h"
+#include "proto/schema/CreateTopics.h"
 #include "tests/unit/broker/support/node_world.h"
 
 enum { LOOPS_MAX = 16 };

@@ -3,6 +3,7 @@
 #include "base/call.h"
 #include "broker/peer/channel.h"
 #include "net/seen_addresses.h"
+#include "proto/schema/Metadata.h"
 #include "tests/unit/broker/support/net_world.h"
 
 enum { SELF = 1, UNKNOWN = 9, TIMEOUT_MS = 1000, ALLOWED = 41 };

@@ -5,6 +5,10 @@
 #include "broker/peer/controller_channel.h"
 #include "broker/peer/leader_apis.h"
 #include "broker/request/net.h"
+#include "proto/schema/ApiVersions.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/DescribeQuorum.h"
+#include "proto/schema/Metadata.h"
 #include "tests/unit/broker/support/net_world.h"
 #include "tests/unit/config/config_world.h"
 

@@ -1,5 +1,9 @@
 /* When requests start, and how much memory they may take (broker/request/admission.c). Clients on different nodes of the simulator
  * have different addresses, so they are different users. */
+#include "proto/schema/ListGroups.h"
+#include "proto/schema/Metadata.h"
+#include "proto/schema/SaslAuthenticate.h"
+#include "proto/schema/SaslHandshake.h"
 #include "tests/unit/broker/support/net_world.h"
 
 enum { BUDGET = 300000, FRAME = 25000 };

@@ -4,6 +4,10 @@
 #include "broker/request/caller.h"
 #include "broker/request/net.h"
 #include "proto/field.h"
+#include "proto/schema/AlterUserScramCredentials.h"
+#include "proto/schema/CreateAcls.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
 #include "tests/unit/broker/support/node_world.h"
 
 static const struct authorizer refuses = {.super_users = NULL}, allows = {.super_users = "User:ANONYMOUS"};

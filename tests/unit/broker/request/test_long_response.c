@@ -2,6 +2,8 @@
  * bytes. */
 #include "broker/api/handlers.h"
 #include "proto/bigend.h"
+#include "proto/schema/ApiVersions.h"
+#include "proto/schema/Metadata.h"
 #include "tests/unit/broker/support/net_world.h"
 
 enum { TOPIC_BYTES = 500 };

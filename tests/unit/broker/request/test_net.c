@@ -1,4 +1,6 @@
 #include "proto/bigend.h"
+#include "proto/schema/ApiVersions.h"
+#include "proto/schema/Metadata.h"
 #include "tests/unit/broker/support/net_world.h"
 
 static void hold_frames(struct bytes *to, int n, size_t topic_bytes)

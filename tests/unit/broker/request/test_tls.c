@@ -4,6 +4,9 @@
 #include "net/client/client_security.h"
 #include "net/tls_internal.h"
 #include "proto/bigend.h"
+#include "proto/schema/ApiVersions.h"
+#include "proto/schema/Metadata.h"
+#include "proto/schema/SaslHandshake.h"
 #include "tests/unit/broker/support/certificates.h"
 #include "tests/unit/broker/support/net_world.h"
 #include <openssl/ssl.h>

@@ -1,5 +1,7 @@
 /* The limits on connections that haven't logged in yet. */
 #include "proto/bigend.h"
+#include "proto/schema/SaslAuthenticate.h"
+#include "proto/schema/SaslHandshake.h"
 #include "tests/unit/broker/support/net_world.h"
 
 enum { HONEST = 2, HOSTILE = 3, FLOOD_MAX = 64, FRAME_MAX = 512 * 1024 };

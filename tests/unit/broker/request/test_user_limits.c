@@ -4,6 +4,12 @@
 #include "broker/node/node.h"
 #include "broker/request/audit_backlog.h"
 #include "metadata/acl.h"
+#include "proto/schema/CreateAcls.h"
+#include "proto/schema/DeleteGroups.h"
+#include "proto/schema/DeleteRecords.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/SaslAuthenticate.h"
+#include "proto/schema/SaslHandshake.h"
 #include "tests/unit/broker/support/node_world.h"
 
 enum { ADMIN, EVE, BOB, SPARE }; /* the connections */

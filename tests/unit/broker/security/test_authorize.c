@@ -3,6 +3,7 @@
 #include "broker/node/node.h"
 #include "broker/request/net.h"
 #include "broker/services/share/state/share_entry.h"
+#include "proto/all_messages.h"
 #include "proto/scrub_codes.h"
 #include "tests/unit/broker/support/node_world.h"
 

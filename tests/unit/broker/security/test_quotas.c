@@ -1,6 +1,11 @@
 /* Client quotas in a whole node: each client keeps to its rate, and the others aren't slowed down. */
 #include "broker/security/quotas.h"
 #include "metadata/quota.h"
+#include "proto/schema/AlterClientQuotas.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/ShareFetch.h"
+#include "proto/schema/WriteTxnMarkers.h"
 #include "tests/unit/broker/services/share/share_world.h"
 #include "tests/unit/broker/support/node_world.h"
 #include <stdlib.h>

@@ -1,4 +1,5 @@
 /* One node of three is interrupted in the middle of a start or of a request. */
+#include "proto/schema/Produce.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 static const int64_t WAIT_NS = 30000000000;

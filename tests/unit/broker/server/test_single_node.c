@@ -1,4 +1,11 @@
 /* Tests a complete node, from server_start() to the end of its last loop, on simulated disks and sockets. */
+#include "proto/schema/DeleteRecords.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/FindCoordinator.h"
+#include "proto/schema/InitProducerId.h"
+#include "proto/schema/Metadata.h"
+#include "proto/schema/Produce.h"
 #include "tests/unit/broker/support/node_world.h"
 
 static const struct node_setting durable[] = {{"log.durable", "true"}};

@@ -3,6 +3,9 @@
 #include "broker/api/handlers.h"
 #include "broker/node/lost_brokers.h"
 #include "proto/bigend.h"
+#include "proto/schema/ApiVersions.h"
+#include "proto/schema/BrokerHeartbeat.h"
+#include "proto/schema/Metadata.h"
 
 struct net_world *net_world_of(const struct request *r)
 {

@@ -2,10 +2,11 @@
 #pragma once
 #include "broker/request/internal.h"
 #include "broker/request/net.h"
+#include "proto/keys.h"
+#include "proto/wire.h"
 #include "tests/check.h"
 #include "tests/sim/sim.h"
 #include "tests/unit/config/config_world.h"
-#include <proto_gen.h>
 #include <stdlib.h>
 
 enum { NET_WORLD_LOOPS = 2, NET_WORLD_NODE = 1, NET_WORLD_PORT = 9092, NET_WORLD_HELD_MAX = 256 };

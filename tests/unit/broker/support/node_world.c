@@ -1,4 +1,7 @@
 #include "node_world.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/ListOffsets.h"
+#include "proto/schema/Scrub.h"
 #include "proto/scrub_codes.h"
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,8 @@
 /* A complete node in the simulator, and a client with several connections to it, each with one request at a time. */
 #pragma once
 #include "proto/batch.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/Produce.h"
 #include "tests/check.h"
 #include "tests/sim/clients/connection.h"
 #include "tests/sim/node/weir_node.h"

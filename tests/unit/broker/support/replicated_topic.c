@@ -1,5 +1,8 @@
 #include "tests/unit/broker/support/replicated_topic.h"
 #include "proto/batch.h"
+#include "proto/schema/AlterPartitionReassignments.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
 #include <stdio.h>
 
 enum { VALUE = 100 };

@@ -1,6 +1,7 @@
 /* A replicated topic on the nodes of three_nodes_world.h: its records, its replicas and their files. */
 #pragma once
 #include "metadata/record.h"
+#include "proto/schema/Produce.h"
 #include "tests/unit/broker/support/three_nodes_world.h"
 
 /* Creates the topic t with one setting. Its partitions have replicas on the first n nodes, and node 0 leads them. */

@@ -1,5 +1,7 @@
 #include "tests/unit/broker/support/three_nodes_world.h"
 #include "base/trace.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/DeleteTopics.h"
 #include "quorum/formatted.h"
 #include <stdio.h>
 

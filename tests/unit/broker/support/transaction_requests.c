@@ -1,5 +1,7 @@
 #include "tests/unit/broker/support/transaction_requests.h"
-#include "proto_gen.h"
+#include "proto/schema/AddPartitionsToTxn.h"
+#include "proto/schema/FindCoordinator.h"
+#include "proto/schema/InitProducerId.h"
 #include "tests/check.h"
 
 const void *txn_coordinator_request(struct wire_request *a)

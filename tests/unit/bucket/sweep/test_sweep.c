@@ -3,6 +3,7 @@
 #include "bucket/sweep/hold.h"
 #include "bucket/sweep/sweep.h"
 #include "proto/batch.h"
+#include "proto/records/ConfigRecord.h"
 #include "tests/unit/bucket/sample_bucket.h"
 
 enum { GRACE_MS = 4000, QUARTER_MS = GRACE_MS / 4, MINUTE_MS = 60000, HOUR_MS = 3600000, MANY = 12 };

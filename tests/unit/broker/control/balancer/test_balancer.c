@@ -2,6 +2,8 @@
 #include "broker/data/replica/follower.h"
 #include "broker/data/replica/partitions_internal.h"
 #include "metadata/balancing.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
+#include "proto/schema/Produce.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 enum { RATE = 100000, BATCH_RECORDS = 100, BATCHES_AT_RATE = 9 };

@@ -1,5 +1,8 @@
 /* The pure parts of the balancer: its sense of time, and the plan of a round. */
 #include "broker/control/balancer/round.h"
+#include "proto/schema/DescribeLogDirs.h"
+#include "proto/schema/NodeStatus.h"
+#include "proto/schema/UpdateFeatures.h"
 #include "tests/unit/config/config_world.h"
 #include "tests/unit/metadata/cluster_world.h"
 

@@ -1,5 +1,6 @@
 /* Three whole nodes, of which one is unhealthy: clients are served again soon. tests/unit/metadata/test_give_way.c tests the rules. */
 #include "broker/node/reports.h"
+#include "proto/schema/Produce.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 /* Until acks=all succeeds again. A hang is found after log.dir.hang.timeout.ms, and an active controller then needs 2 s to hand over. */

@@ -1,7 +1,8 @@
 /* The quorum's leader writes records that a correct controller would never write. Its followers must stop with a message or keep
  * working. */
 #include "metadata/batches.h"
-#include "proto_gen.h"
+#include "proto/schema/CreatePartitions.h"
+#include "proto/schema/FindCoordinator.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 struct forged {

@@ -2,6 +2,7 @@
 #include "broker/data/replica/partitions.h"
 #include "broker/data/replica/repair/repair.h"
 #include "metadata/features.h"
+#include "proto/schema/NodeStatus.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 enum { SETTLE_MS = 20000 }; /* more than a session and leader.election.timeout.ms together */

@@ -1,6 +1,7 @@
 /* Once a client has been told that a change succeeded, that broker shows it on every connection. */
 #include "base/trace.h"
 #include "broker/node/node.h"
+#include "proto/schema/CreateTopics.h"
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/broker/support/three_nodes_world.h"
 

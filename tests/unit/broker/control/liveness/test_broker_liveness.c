@@ -1,6 +1,7 @@
 /* Tests broker_liveness with a fake clock. */
 #include "broker/control/liveness/broker_liveness.h"
-#include "proto_gen.h"
+#include "proto/schema/BrokerHeartbeat.h"
+#include "proto/schema/BrokerRegistration.h"
 #include "tests/check.h"
 
 enum { SELF = 1, THEM = 2, OTHER = 3, GRACE = 250, SESSION = 9000, SHORT_SESSION = 1200 };

@@ -2,6 +2,7 @@
  * with a second process of the same id. */
 #include "base/trace.h"
 #include "broker/control/controller/control.h"
+#include "proto/schema/BrokerRegistration.h"
 #include "tests/check.h"
 #include "tests/sim/clients/connection.h"
 #include "tests/sim/node/weir_node.h"

@@ -3,6 +3,8 @@
 #include "broker/control/registration/health_reports.h"
 #include "broker/node/health_problem.h"
 #include "metadata/broker_health.h"
+#include "proto/schema/BrokerHeartbeat.h"
+#include "proto/schema/ListOffsets.h"
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 

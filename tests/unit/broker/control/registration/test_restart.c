@@ -1,4 +1,10 @@
 /* Tests what a node's restart writes to the metadata log, and what clients see of the restart. */
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/ListOffsets.h"
+#include "proto/schema/Metadata.h"
+#include "proto/schema/Produce.h"
 #include "tests/unit/broker/support/node_world.h"
 
 static int32_t leader_epoch(struct node_world *w)

@@ -1,5 +1,6 @@
 /* The limit on the memory for a follower's responses: the pools alone, and in a broker that catches up. */
 #include "broker/data/replica/fetch_memory.h"
+#include "proto/schema/Produce.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 enum { MIB = 1 << 20, MEMORY = 128 * MIB, POOL = 4 * MIB, ABOVE_RESERVE_MIB = 5 };

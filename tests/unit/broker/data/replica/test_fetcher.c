@@ -3,6 +3,11 @@
 #include "broker/request/net.h"
 #include "broker/request/net_counts.h"
 #include "proto/bigend.h"
+#include "proto/schema/DeleteRecords.h"
+#include "proto/schema/ElectLeaders.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/ListOffsets.h"
+#include "proto/schema/Produce.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 enum { LEADER = 0, FOLLOWER = 1, CONNS_MAX = 32 };

@@ -1,5 +1,9 @@
 /* Tests replicas that are away while compaction purges tombstones and transaction markers, on whole nodes. */
 #include "base/compression/codec.h"
+#include "proto/schema/DescribeProducers.h"
+#include "proto/schema/Produce.h"
+#include "proto/schema/Scrub.h"
+#include "proto/schema/WriteTxnMarkers.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 enum { WAIT_MS = 20000, PRODUCER = 1 };

@@ -1,6 +1,7 @@
 /* Reassignments of partitions in a cluster of three, from the request to the files on the brokers' disks. */
 #include "broker/request/net.h"
 #include "broker/request/net_counts.h"
+#include "proto/schema/DeleteRecords.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 #define BROKERS(...)                                                                                         \

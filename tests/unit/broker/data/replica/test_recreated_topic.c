@@ -1,5 +1,9 @@
 /* Tests a topic that is deleted and created again at once. The new topic must keep its acknowledged records, and get none of the old. */
 #include "base/trace.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/DeleteRecords.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/Produce.h"
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 

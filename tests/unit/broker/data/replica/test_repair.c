@@ -1,6 +1,10 @@
 /* Tests the repair of damaged replicas on whole nodes. */
 #include "base/compression/codec.h"
 #include "proto/bigend.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
+#include "proto/schema/Produce.h"
+#include "proto/schema/Scrub.h"
 #include "proto/scrub_codes.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 

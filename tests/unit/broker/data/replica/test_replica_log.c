@@ -1,4 +1,8 @@
 /* Tests the contents of a replica's log after truncations, power cuts and corruption. */
+#include "proto/schema/AlterClientQuotas.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/ListOffsets.h"
+#include "proto/schema/Produce.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 #define RECOVERY_POINTS "/data/0/recovery-point-offset-checkpoint"

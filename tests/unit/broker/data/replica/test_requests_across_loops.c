@@ -1,5 +1,6 @@
 /* Requests that go to several serving loops (broker/data/replica/scatter.h), on whole nodes. */
 #include "broker/request/net.h"
+#include "proto/schema/Produce.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 /* A Produce request with acks=all frees the memory of its records while it waits for the followers. */

@@ -1,6 +1,10 @@
 /* A disk shows valid batches of another log, with fitting offsets and leader epochs (log/damage/suspect.h). On whole nodes. */
 #include "base/compression/codec.h"
 #include "proto/bigend.h"
+#include "proto/schema/DeleteRecords.h"
+#include "proto/schema/NodeStatus.h"
+#include "proto/schema/Produce.h"
+#include "proto/schema/Scrub.h"
 #include "proto/scrub_codes.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 

@@ -1,5 +1,9 @@
 /* Tests on whose word a replica removes records, and what it keeps of them. */
 #include "log/set_aside.h"
+#include "proto/schema/DeleteRecords.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/NodeStatus.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 #define SEGMENT "/data/0/t-0/00000000000000000000.log"

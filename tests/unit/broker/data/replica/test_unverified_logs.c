@@ -1,6 +1,10 @@
 /* Tests how logs without a manifest are verified, on whole nodes. */
 #include "base/compression/codec.h"
 #include "proto/bigend.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/ListOffsets.h"
+#include "proto/schema/Produce.h"
+#include "proto/schema/Scrub.h"
 #include "proto/scrub_codes.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 #include <stdio.h>

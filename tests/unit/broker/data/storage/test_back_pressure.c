@@ -1,6 +1,9 @@
 /* A disk that is too slow slows its own producers, and nobody else. The tests judge by the sizes of the files and by what clients see. */
 #include "base/trace.h"
 #include "broker/data/storage/back_pressure.h"
+#include "proto/schema/AlterReplicaLogDirs.h"
+#include "proto/schema/OffsetCommit.h"
+#include "proto/schema/Produce.h"
 #include "tests/check.h"
 #include "tests/sim/clients/caller.h"
 #include "tests/sim/node/weir_node.h"

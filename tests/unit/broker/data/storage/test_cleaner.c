@@ -1,6 +1,10 @@
 /* Compaction on a whole node: it runs in the pool, within the node's limits, and gives way to other work. */
 #include "base/trace.h"
 #include "broker/node/node.h"
+#include "proto/schema/AlterReplicaLogDirs.h"
+#include "proto/schema/DeleteRecords.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/Produce.h"
 #include "tests/unit/broker/support/node_world.h"
 
 enum { SEGMENTS = 10, FILL = 10000, BACKOFF_MS = 5000, PARTITIONS = 8 };

@@ -1,4 +1,5 @@
 /* Tests what a node does with the directories of topics that were deleted while it was down. */
+#include "proto/schema/DeleteTopics.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 #include <stdlib.h>
 

@@ -1,5 +1,7 @@
 /* Writes and fetches of more partitions than there are descriptors for. */
 #include "broker/node/node.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/Produce.h"
 #include "tests/unit/broker/services/share/share_world.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 

@@ -1,6 +1,11 @@
 /* Moves of replicas between the log directories of a broker, and directories that get no new replicas. */
 #include "broker/data/storage/store_internal.h"
 #include "broker/node/node.h"
+#include "proto/schema/AlterReplicaLogDirs.h"
+#include "proto/schema/DeleteRecords.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/DescribeLogDirs.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
 #include "tests/unit/broker/support/node_world.h"
 #include <stdio.h>
 

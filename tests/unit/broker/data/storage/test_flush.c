@@ -1,6 +1,7 @@
 /* Tests flushes and checkpoints on a whole node whose disk is slow. */
 #include "broker/data/replica/partitions_internal.h"
 #include "log/dir/checkpoint.h"
+#include "proto/schema/Produce.h"
 #include "tests/unit/broker/support/node_world.h"
 #include <stdio.h>
 

@@ -1,6 +1,11 @@
 /* Tests a node whose only disk is full. Requests that need no space succeed, and others get a retriable error. Once there is space,
  * everything works again without a restart. */
 #include "base/trace.h"
+#include "proto/schema/CreatePartitions.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/InitProducerId.h"
+#include "proto/schema/Metadata.h"
 #include "tests/unit/broker/support/node_world.h"
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,6 @@
 /* A node on log directories that Kafka has used, or will use. */
 #include "log/dir/checkpoint.h"
+#include "proto/schema/DeleteTopics.h"
 #include "tests/unit/broker/support/node_world.h"
 
 #define SEGMENT "/data/0/t-0/00000000000000000000.log"

@@ -2,6 +2,9 @@
 #include "base/trace.h"
 #include "broker/data/storage/store_internal.h"
 #include "log/dir/reserve.h"
+#include "proto/schema/DeleteRecords.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/Produce.h"
 #include "tests/unit/broker/support/node_world.h"
 
 #define ID_FILE "/data/0/t-0/partition.metadata"

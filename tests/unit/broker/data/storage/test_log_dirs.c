@@ -1,6 +1,9 @@
 /* Tests a broker with several log directories. The metadata records each replica's directory, and which directories have failed. */
 #include "base/trace.h"
 #include "broker/node/node.h"
+#include "proto/schema/DescribeLogDirs.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/UnregisterBroker.h"
 #include "tests/unit/broker/support/node_world.h"
 #include <stdio.h>
 

@@ -2,6 +2,9 @@
 #include "base/text/text.h"
 #include "base/trace.h"
 #include "metadata/topic_name.h"
+#include "proto/schema/CreatePartitions.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/NodeStatus.h"
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 

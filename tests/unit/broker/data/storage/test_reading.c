@@ -1,6 +1,7 @@
 /* Tests of reads from a cold disk, on a whole node with one serving loop. */
 #include "broker/data/replica/records.h"
 #include "broker/data/storage/store_internal.h"
+#include "proto/schema/ListOffsets.h"
 #include "tests/unit/broker/support/node_world.h"
 
 #define INDEX "/data/0/t-0/00000000000000000000.index"

@@ -1,6 +1,9 @@
 /* Tests retention, flush.ms and checkpoints on a whole node, with many segments or partitions. */
 #include "base/trace.h"
 #include "broker/data/replica/partitions_internal.h"
+#include "proto/schema/DeleteRecords.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
+#include "proto/schema/Produce.h"
 #include "tests/unit/broker/support/node_world.h"
 
 enum { SEGMENTS = 80 };

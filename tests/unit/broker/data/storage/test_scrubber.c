@@ -1,5 +1,8 @@
 /* Tests of the search for damage, on a whole node with one serving loop. */
 #include "broker/data/storage/store_internal.h"
+#include "proto/schema/DeleteRecords.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/Scrub.h"
 #include "proto/scrub_codes.h"
 #include "tests/unit/broker/support/node_world.h"
 

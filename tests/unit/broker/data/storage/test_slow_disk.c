@@ -1,6 +1,13 @@
 /* A slow disk delays only the requests that need it. Each node has two log directories, and one of them is slow. Clients send requests that
  * need no sync and no read from that disk, and every one of them must get its response within 50 ms. */
 #include "base/trace.h"
+#include "proto/schema/AlterReplicaLogDirs.h"
+#include "proto/schema/ConsumerGroupHeartbeat.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/Metadata.h"
+#include "proto/schema/OffsetCommit.h"
+#include "proto/schema/Produce.h"
 #include "tests/check.h"
 #include "tests/sim/clients/caller.h"
 #include "tests/sim/node/weir_node.h"

@@ -2,7 +2,8 @@
  * leads all partitions. */
 #include "broker/services/backup/attempt.h"
 #include "broker/services/backup/copy.h"
-#include "proto_gen.h"
+#include "proto/schema/BackupCopy.h"
+#include "proto/schema/BackupCut.h"
 #include "tests/unit/bucket/sample_bucket.h"
 
 enum { LEADER = 2, TOPICS_MAX = 8 };

@@ -1,6 +1,11 @@
 /* The owner of the restore points (broker/services/backup/owner.h), on whole nodes. Node 0 is the owner at first. */
 #include "broker/services/backup/cut.h"
 #include "bucket/format/point.h"
+#include "proto/schema/AddOffsetsToTxn.h"
+#include "proto/schema/EndTxn.h"
+#include "proto/schema/FindCoordinator.h"
+#include "proto/schema/InitProducerId.h"
+#include "proto/schema/Scrub.h"
 #include "proto/scrub_codes.h"
 #include "tests/sim/bucket/s3_server.h"
 #include "tests/unit/broker/support/replicated_topic.h"

@@ -1,6 +1,15 @@
 /* Tests of the coordinator runtime (broker/services/coordinator/). The leader of a group's partition serves the group from its log, and responds
  * once the in-sync replicas have the records. */
 #include "base/trace.h"
+#include "proto/schema/CreatePartitions.h"
+#include "proto/schema/DeleteGroups.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/DescribeGroups.h"
+#include "proto/schema/FindCoordinator.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
+#include "proto/schema/JoinGroup.h"
+#include "proto/schema/OffsetCommit.h"
+#include "proto/schema/OffsetFetch.h"
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/broker/support/three_nodes_world.h"
 

@@ -1,5 +1,7 @@
 /* A coordinator's internal topic is created when the first client sends FindCoordinator. */
 #include "broker/security/authorize.h"
+#include "proto/schema/CreateAcls.h"
+#include "proto/schema/FindCoordinator.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 static const struct authorizer authorizer = {.allow_everyone = true};

@@ -1,4 +1,11 @@
 /* Transactional offsets in a complete node: TxnOffsetCommit, markers in __consumer_offsets, and OffsetFetch. */
+#include "proto/schema/AddOffsetsToTxn.h"
+#include "proto/schema/EndTxn.h"
+#include "proto/schema/Fetch.h"
+#include "proto/schema/FindCoordinator.h"
+#include "proto/schema/InitProducerId.h"
+#include "proto/schema/OffsetFetch.h"
+#include "proto/schema/TxnOffsetCommit.h"
 #include "tests/unit/broker/support/node_world.h"
 
 struct txn_producer {

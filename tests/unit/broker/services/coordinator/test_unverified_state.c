@@ -1,5 +1,8 @@
 /* Tests coordinators whose logs have no manifest, as after an upgrade, or have suspect batches after a crash. */
 #include "proto/bigend.h"
+#include "proto/schema/FindCoordinator.h"
+#include "proto/schema/OffsetCommit.h"
+#include "proto/schema/OffsetFetch.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 #define FOLDER "/data/0/__consumer_offsets-0"

@@ -1,4 +1,6 @@
 #include "group_client.h"
+#include "proto/schema/ConsumerGroupDescribe.h"
+#include "proto/schema/ConsumerGroupHeartbeat.h"
 
 const char *const group_client_topics[TOPICS] = {"a", "b", "c"};
 

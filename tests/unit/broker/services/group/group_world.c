@@ -1,5 +1,12 @@
 #include "group_world.h"
 #include "proto/bigend.h"
+#include "proto/schema/ConsumerProtocolSubscription.h"
+#include "proto/schema/DescribeGroups.h"
+#include "proto/schema/Heartbeat.h"
+#include "proto/schema/JoinGroup.h"
+#include "proto/schema/OffsetCommit.h"
+#include "proto/schema/OffsetFetch.h"
+#include "proto/schema/SyncGroup.h"
 
 void group_world_log_in(struct group_world *w, const char *user)
 {

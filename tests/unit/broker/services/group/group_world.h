@@ -5,7 +5,7 @@
 #include "broker/services/share/group/share_task.h"
 #include "broker/services/step/owner.h"
 #include "metadata/image.h"
-#include "proto_gen.h"
+#include "proto/all_messages.h"
 #include "tests/check.h"
 
 struct group_request {

@@ -1,4 +1,7 @@
 #include "group_world.h"
+#include "proto/schema/Heartbeat.h"
+#include "proto/schema/JoinGroup.h"
+#include "proto/schema/LeaveGroup.h"
 
 /* ---- Joining ---- */
 

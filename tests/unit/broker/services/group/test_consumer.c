@@ -1,4 +1,7 @@
 #include "group_client.h"
+#include "proto/schema/ConsumerGroupDescribe.h"
+#include "proto/schema/ConsumerGroupHeartbeat.h"
+#include "proto/schema/OffsetCommit.h"
 
 /* ---- Assignments ---- */
 

@@ -1,4 +1,8 @@
 #include "group_world.h"
+#include "proto/schema/DescribeGroups.h"
+#include "proto/schema/Heartbeat.h"
+#include "proto/schema/ListGroups.h"
+#include "proto/schema/OffsetFetch.h"
 
 static int list(struct group_world *w, const char *state, const char *type,
                 const struct ListGroupsResponse **out)

@@ -1,6 +1,7 @@
 /* Invariants of every row in the table of group types. */
 #include "broker/services/group/membership.h"
 #include "group_world.h"
+#include "proto/schema/ListGroups.h"
 
 /* No record type of __consumer_offsets is claimed by two group types (such as classic and consumer), and no group type claims the offset
  * commit records. */

@@ -1,6 +1,7 @@
 /* Groups that move between weir's coordinator and Kafka's. tests/migration/test_coordinators.py does that with a live Kafka. */
 #include "group_client.h"
 #include "proto/bigend.h"
+#include "proto/schema/DeleteGroups.h"
 
 enum { GROUP_RECORD = 3, TOPICS_RECORD = 4, HASH_AT = 9 /* in the value of a GROUP_RECORD */ };
 

@@ -1,6 +1,7 @@
 /* Groups with very many topics: the work of one step stays bounded. */
 #include "broker/services/group/group_internal.h"
 #include "group_world.h"
+#include "proto/schema/ConsumerGroupHeartbeat.h"
 
 static struct slice name_of(struct arena *a, const char *prefix, int i)
 {

@@ -1,4 +1,9 @@
 #include "group_client.h"
+#include "proto/schema/ConsumerProtocolAssignment.h"
+#include "proto/schema/JoinGroup.h"
+#include "proto/schema/LeaveGroup.h"
+#include "proto/schema/ListGroups.h"
+#include "proto/schema/SyncGroup.h"
 
 /* Consumers that change from the classic protocol to the new one, or back. */
 

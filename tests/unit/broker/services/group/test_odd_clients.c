@@ -3,6 +3,9 @@
 #include "broker/services/group/streams/streams_heartbeat.h"
 #include "group_client.h"
 #include "proto/bigend.h"
+#include "proto/schema/DeleteGroups.h"
+#include "proto/schema/ShareGroupHeartbeat.h"
+#include "proto/schema/StreamsGroupHeartbeat.h"
 
 enum { MEMBERS = 3, STEPS = 200 };
 

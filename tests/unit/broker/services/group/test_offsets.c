@@ -1,5 +1,9 @@
 #include "base/time.h"
 #include "group_client.h"
+#include "proto/schema/DeleteGroups.h"
+#include "proto/schema/OffsetCommit.h"
+#include "proto/schema/OffsetDelete.h"
+#include "proto/schema/OffsetFetch.h"
 
 static const int64_t A_DAY_MS = 86400000;
 

@@ -2,6 +2,12 @@
 #include "broker/services/group/streams/streams_heartbeat.h"
 #include "broker/services/group/streams/streams_topology.h"
 #include "group_world.h"
+#include "proto/schema/ConsumerGroupHeartbeat.h"
+#include "proto/schema/DeleteGroups.h"
+#include "proto/schema/ListGroups.h"
+#include "proto/schema/ShareGroupHeartbeat.h"
+#include "proto/schema/StreamsGroupDescribe.h"
+#include "proto/schema/StreamsGroupHeartbeat.h"
 
 enum { TASKS = 12, ALL_TASKS = (1 << TASKS) - 1, THREADS = 6, SESSION_MS = 45000, REBALANCE_MS = 10000 };
 

@@ -1,5 +1,9 @@
 /* Offsets that are committed in a transaction take effect when it commits, and are dropped if it aborts. */
 #include "group_client.h"
+#include "proto/schema/DeleteGroups.h"
+#include "proto/schema/OffsetCommit.h"
+#include "proto/schema/OffsetDelete.h"
+#include "proto/schema/OffsetFetch.h"
 
 static const int64_t A_DAY_MS = 86400000;
 enum { FIRST = 100, SECOND = 200 /* producers */ };

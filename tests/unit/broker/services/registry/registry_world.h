@@ -2,6 +2,7 @@
  * Memory: all that is returned lasts until registry_world_drop(), which asserts that the core frees everything. */
 #pragma once
 #include "broker/services/registry/state/registry.h"
+#include "proto/schema/Registry.h"
 
 struct logged_record {
     struct slice key, value, owner;

@@ -1,5 +1,6 @@
 /* What the registry's core decides. It parses no schema, so any text will do. */
 #include "base/fairness/account.h"
+#include "proto/schema/Registry.h"
 #include "registry_world.h"
 #include "schema/work.h"
 #include "tests/check.h"

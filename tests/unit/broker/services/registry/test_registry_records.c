@@ -1,4 +1,5 @@
 /* The records of _schemas: weir's own, and those of Confluent's server. The latter are written by hand, from its documented format. */
+#include "proto/schema/Registry.h"
 #include "registry_world.h"
 #include "tests/check.h"
 

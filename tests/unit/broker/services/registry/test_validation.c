@@ -3,6 +3,9 @@
 #include "broker/services/registry/state/registry.h"
 #include "broker/services/registry/validation/subject_cache.h"
 #include "proto/bigend.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/Produce.h"
+#include "proto/schema/Registry.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 #include <limits.h>
 #include <stdlib.h>

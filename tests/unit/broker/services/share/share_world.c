@@ -1,5 +1,9 @@
 #include "tests/unit/broker/services/share/share_world.h"
 #include "broker/node/node.h"
+#include "proto/schema/FindCoordinator.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
+#include "proto/schema/InitializeShareGroupState.h"
+#include "proto/schema/ShareAcknowledge.h"
 
 enum { SHARE_KEY = 2 }; /* of FindCoordinator */
 

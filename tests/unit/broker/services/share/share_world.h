@@ -1,6 +1,7 @@
 /* A node with the topic t, and one member of the share group g on each connection. Connection 0 also produces and changes settings. */
 #pragma once
 #include "broker/services/share/leader/in_flight.h"
+#include "proto/schema/ShareFetch.h"
 #include "tests/unit/broker/support/node_world.h"
 
 struct share_world {

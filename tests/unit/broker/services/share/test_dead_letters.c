@@ -3,6 +3,9 @@
 #include "broker/node/node.h"
 #include "broker/security/authorize.h"
 #include "broker/services/share/leader/dead_letter_batch.h"
+#include "proto/schema/CreateAcls.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/ReadShareGroupStateSummary.h"
 #include "tests/unit/broker/services/share/share_world.h"
 
 static struct share_world world_new(const char *setting)

@@ -1,5 +1,12 @@
 /* Tests ShareFetch and ShareAcknowledge on a whole node. tests/interop/test_share_fetch.py has invalid requests, rights and transactions. */
 #include "broker/services/share/leader/shares.h"
+#include "proto/schema/AlterClientQuotas.h"
+#include "proto/schema/DeleteShareGroupState.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/FindCoordinator.h"
+#include "proto/schema/ReadShareGroupState.h"
+#include "proto/schema/ShareFetch.h"
+#include "proto/schema/ShareGroupHeartbeat.h"
 #include "tests/unit/broker/services/share/share_world.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 

@@ -1,5 +1,8 @@
 /* Share groups in the group coordinator. The tests play the share coordinator, by group_world_end_task(). */
 #include "broker/services/share/group/share_internal.h"
+#include "proto/schema/AlterShareGroupOffsets.h"
+#include "proto/schema/DeleteGroups.h"
+#include "proto/schema/ShareGroupHeartbeat.h"
 #include "tests/unit/broker/services/group/group_world.h"
 
 static struct slice group = {(uint8_t *)"g", 1};

@@ -1,6 +1,12 @@
 /* An admin's requests about share groups in a complete node, where the group coordinator calls the share coordinator. */
 #include "base/time.h"
 #include "base/trace.h"
+#include "proto/schema/AlterShareGroupOffsets.h"
+#include "proto/schema/DeleteGroups.h"
+#include "proto/schema/DescribeShareGroupOffsets.h"
+#include "proto/schema/FindCoordinator.h"
+#include "proto/schema/ShareGroupHeartbeat.h"
+#include "proto/schema/UpdateFeatures.h"
 #include "tests/unit/broker/support/node_world.h"
 
 enum { PARTITIONS = 600 /* more than the calls that run at a time */, RECORDS = 5 };

@@ -1,3 +1,5 @@
+#include "proto/schema/DescribeTransactions.h"
+#include "proto/schema/ListTransactions.h"
 #include "transaction_world.h"
 
 /* ---- ListTransactions ---- */

@@ -1,3 +1,7 @@
+#include "proto/schema/AddPartitionsToTxn.h"
+#include "proto/schema/DescribeTransactions.h"
+#include "proto/schema/EndTxn.h"
+#include "proto/schema/InitProducerId.h"
 #include "transaction_world.h"
 
 /* A randomized test: producers restart, repeat requests and lose responses, appends fail, and coordinators crash. A checker verifies

@@ -1,5 +1,13 @@
 /* Tests of the transaction coordinator in a complete node. It serves transactional ids from __transaction_state, and writes markers even
  * if topics are deleted or brokers fail. */
+#include "proto/schema/AddPartitionsToTxn.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/DescribeTransactions.h"
+#include "proto/schema/EndTxn.h"
+#include "proto/schema/FindCoordinator.h"
+#include "proto/schema/InitProducerId.h"
+#include "proto/schema/ListTransactions.h"
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/broker/support/three_nodes_world.h"
 #include "tests/unit/broker/support/transaction_requests.h"

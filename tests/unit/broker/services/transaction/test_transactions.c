@@ -1,3 +1,4 @@
+#include "proto/schema/InitProducerId.h"
 #include "transaction_world.h"
 
 /* ---- Normal operation ---- */

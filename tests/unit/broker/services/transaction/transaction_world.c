@@ -1,5 +1,9 @@
 #include "transaction_world.h"
 #include "base/containers/map.h"
+#include "proto/schema/AddPartitionsToTxn.h"
+#include "proto/schema/DescribeTransactions.h"
+#include "proto/schema/EndTxn.h"
+#include "proto/schema/InitProducerId.h"
 
 void transaction_world_log_in(struct transaction_world *w, const char *user)
 {

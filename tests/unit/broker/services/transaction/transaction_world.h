@@ -3,7 +3,8 @@
 #pragma once
 #include "broker/services/step/owner.h"
 #include "broker/services/transaction/transaction.h"
-#include "proto_gen.h"
+#include "proto/keys.h"
+#include "proto/wire.h"
 #include "tests/check.h"
 
 struct transaction_request {

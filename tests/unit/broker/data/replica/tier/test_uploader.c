@@ -4,6 +4,8 @@
 #include "metadata/kinds/tiers.h"
 #include "proto/batch.h"
 #include "proto/bigend.h"
+#include "proto/schema/DeleteRecords.h"
+#include "proto/schema/UpdateFeatures.h"
 #include "tests/sim/bucket/s3_server.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 

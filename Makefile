@@ -123,6 +123,8 @@ $(B)/%.o: %.c | $(GENERATED)
 	@echo "  cc $<"; $(CC) $(ALL_CFLAGS) -MD -MP -c $< -o $@
 # These compute with numbers that come from brokers. An absurd number may give an absurd result, but no undefined behaviour.
 $(B)/tools/%.o $(B)/sql/%.o $(B)/cluster/%.o: ALL_CFLAGS += -fwrapv
+# The unit tests spend their time in the product and the simulator. Optimizing their own code would take longer than it saves.
+$(B)/tests/unit/%.o $(B)/tests/unit_uv/%.o: ALL_CFLAGS += -O0 -U_FORTIFY_SOURCE
 $(B)/broker/monitor/page.o: $(wildcard broker/monitor/page.*)
 $(B)/net/http/page_css.o: net/http/page.css
 $(B)/tools/ui/files.o: $(wildcard tools/ui/page/*)

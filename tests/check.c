@@ -142,19 +142,21 @@ static void start_test(struct runner *r, const struct test_row *t, int i)
     }
 }
 
-/* unit [-l] [-j] [-t] [PATTERN]: runs the tests whose group/name contains the pattern. -l only lists them, -j runs one test on each
- * core, and -t prints the processor time of each test.
+/* unit [-l] [-j] [-q] [-t] [PATTERN]: runs the tests whose group/name contains the pattern. -l only lists them, -j runs one test on each
+ * core, -q leaves out the long tests, and -t prints the processor time of each test.
  * Exits with 1 if a test failed, and with 5 if none matches. */
 int main(int argc, char **argv)
 {
     struct runner r = {.max_running = 1};
-    bool list = false, matched = false;
+    bool list = false, quick = false, matched = false;
+    int left_out = 0;
     const char *pattern;
 
-    for (int flag; (flag = getopt(argc, argv, "ljt")) != -1;) {
+    for (int flag; (flag = getopt(argc, argv, "ljqt")) != -1;) {
         if (flag == '?')
             return EXIT_USAGE;
         list |= flag == 'l';
+        quick |= flag == 'q';
         r.shows_times |= flag == 't';
         if (flag == 'j')
             r.max_running = (int)MIN(sysconf(_SC_NPROCESSORS_ONLN), JOBS_MAX);
@@ -166,12 +168,13 @@ int main(int argc, char **argv)
         if (!strstr(name, pattern) || (strcmp(t->group, "root") == 0 && strncmp(pattern, "root/", 5) != 0))
             continue;
         matched = true;
-        if (list) {
+        if (quick && t->is_long)
+            left_out++;
+        else if (list)
             printf("%s\n", name);
-            continue;
-        }
-        for (int i = 0; i < t->n; i++)
-            start_test(&r, t, i);
+        else
+            for (int i = 0; i < t->n; i++)
+                start_test(&r, t, i);
     }
     while (r.running > 0)
         await_test(&r);
@@ -179,6 +182,8 @@ int main(int argc, char **argv)
         printf("%s: no test matches \"%s\"\n", argv[0], pattern);
         return EXIT_NO_MATCH;
     }
+    if (!list && left_out)
+        printf("%d long tests were left out; `make unit LONG=yes` also runs them\n", left_out);
     if (!list)
         printf("%d passed, %d failed\n", r.passed, r.failed);
     return r.failed != 0;

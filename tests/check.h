@@ -2,6 +2,7 @@
  * TEST(group, name) { … } registers itself. Each test runs in a process of its own: a crash, a leak or a hang fails that test and no
  * other. A failed CHECK() prints what it saw and ends the test.
  * TEST_EACH(group, name, rows) runs the body once for each row of a static array; `row` points to the row.
+ * TEST_LONG and TEST_LONG_EACH are for tests that compute for more than a second. `make test` leaves those out, and .ci/run runs them.
  * No test skips itself. The group `root` needs root, and runs only with a pattern that begins with "root/". */
 #pragma once
 #include <stdbool.h>
@@ -15,27 +16,33 @@ struct test_row {
     const char *name;
     void (*run)(int i);
     int n; /* how many rows */
+    bool is_long;
 };
 
 #define TEST_PASTE_(a, b) a##b
-#define TEST_REGISTER_(g, nm, fn, count)                                                                     \
+#define TEST_REGISTER_(g, nm, fn, count, long_)                                                              \
     __attribute__((section("weir_tests"), used,                                                              \
                    aligned(sizeof(void *)))) static const struct test_row TEST_PASTE_(fn, _row) = {          \
-        .group = #g, .name = #nm, .run = fn, .n = (count)};
+        .group = #g, .name = #nm, .run = fn, .n = (count), .is_long = (long_)};
 
-#define TEST(g, nm)                                                                                          \
-    static void test_##g##_##nm(int row_number);                                                             \
-    TEST_REGISTER_(g, nm, test_##g##_##nm, 1)                                                                \
-    static void test_##g##_##nm(int row_number __attribute__((unused)))
+#define TEST_ONCE_(g, nm, fn, long_)                                                                         \
+    static void fn(int row_number);                                                                          \
+    TEST_REGISTER_(g, nm, fn, 1, long_)                                                                      \
+    static void fn(int row_number __attribute__((unused)))
 
-#define TEST_EACH(g, nm, rows)                                                                               \
-    static void test_##g##_##nm##_body(const __typeof__((rows)[0]) *row);                                    \
-    static void test_##g##_##nm(int row_number)                                                              \
+#define TEST_ROWS_(g, nm, fn, rows, long_)                                                                   \
+    static void fn##_body(const __typeof__((rows)[0]) *row);                                                 \
+    static void fn(int row_number)                                                                           \
     {                                                                                                        \
-        test_##g##_##nm##_body(&(rows)[row_number]);                                                         \
+        fn##_body(&(rows)[row_number]);                                                                      \
     }                                                                                                        \
-    TEST_REGISTER_(g, nm, test_##g##_##nm, (int)(sizeof(rows) / sizeof((rows)[0])))                          \
-    static void test_##g##_##nm##_body(const __typeof__((rows)[0]) *row)
+    TEST_REGISTER_(g, nm, fn, (int)(sizeof(rows) / sizeof((rows)[0])), long_)                                \
+    static void fn##_body(const __typeof__((rows)[0]) *row)
+
+#define TEST(g, nm)                 TEST_ONCE_(g, nm, test_##g##_##nm, false)
+#define TEST_LONG(g, nm)            TEST_ONCE_(g, nm, test_##g##_##nm, true)
+#define TEST_EACH(g, nm, rows)      TEST_ROWS_(g, nm, test_##g##_##nm, rows, false)
+#define TEST_LONG_EACH(g, nm, rows) TEST_ROWS_(g, nm, test_##g##_##nm, rows, true)
 
 #define CHECK(cond) ((cond) ? (void)0 : test_fail(__FILE__, __LINE__, "%s", #cond))
 #define CHECK_EQ(a, b)                                                                                       \

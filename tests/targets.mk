@@ -22,7 +22,7 @@ INTEGRATION_TESTS := tests $(addprefix --ignore=tests/,sim tidy deploy)
 test: ## unit tests, simulation, and a real cluster with real clients and kills; six minutes
 	@$(INSTALL) $(BUILD_PACKAGES) $(TEST_PACKAGES)
 	@$(call programs,$(V),unit unit_uv sim)
-	$(B)/unit -j
+	$(B)/unit -j -q
 	$(B)/unit_uv
 	$(call pytest,$(JOBS),basic and not soak) tests
 
@@ -55,12 +55,13 @@ endif
 
 # The other steps of .ci/run.
 
-unit: ## the unit tests with sanitizers (ONLY=log: a folder or file of tests/unit, or else a part of a test's name)
+QUICK = $(if $(LONG),,-q)
+unit: ## the unit tests with sanitizers (LONG=yes; ONLY=log: a folder or file of tests/unit, or else a part of a test's name)
 ifdef ONLY
 	@$(BUILD) V=asan chosen-unit-tests
 else
 	@$(BUILD) V=asan build/asan/unit build/asan/unit_uv
-	build/asan/unit -j
+	build/asan/unit -j $(QUICK)
 	build/asan/unit_uv
 endif
 
@@ -137,7 +138,7 @@ $(B)/chosen_unit: $(call obj,$(filter tests/unit/%,$(CHOSEN)) tests/check.c $(NE
 	@echo "  ld $@"; $(CC) $(ALL_LDFLAGS) $(filter $(call obj,$(CHOSEN) tests/check.c),$^) $@.a -o $@ $(LIBS)
 chosen-unit-tests: $(if $(CHOSEN_FOLDERS),$(B)/chosen_unit) $(if $(filter tests/unit_uv/%,$(CHOSEN)),$(B)/unit_uv)
 	@$(if $^,,echo 'ONLY=$(ONLY) is no folder or file of tests/unit, and no test has it in its name.' >&2; false)
-	$(if $(filter %/chosen_unit,$^),$(B)/chosen_unit -j $(CHOSEN_PATTERN))
+	$(if $(filter %/chosen_unit,$^),$(B)/chosen_unit -j $(or $(CHOSEN_PATTERN),$(QUICK)))
 	$(if $(filter %/unit_uv,$^),$(B)/unit_uv $(CHOSEN_PATTERN))
 .PHONY: $(B)/chosen_unit chosen-unit-tests
 endif

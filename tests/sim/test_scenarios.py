@@ -10,6 +10,7 @@ from sim.canary import expecting_a_crash
 from sim.seeds import FIRST, OPEN_BUGS, SCENARIOS, SEEDS, SHORT_SEEDS
 
 CHUNK = 10  # seeds in one test
+BASIC_SEEDS = 2  # of each scenario, in `make test`
 
 pytestmark = pytest.mark.timeout(0)  # the simulator limits each seed's processor time
 
@@ -32,9 +33,11 @@ def count_events(kind, scenario, first, seeds):
 
 def chunks():
     """The scenarios take turns, so a run that is stopped early has tried them all."""
-    for first in range(FIRST, FIRST + SEEDS, CHUNK):
+    for scenario in SCENARIOS:
+        yield pytest.param(scenario, FIRST, min(BASIC_SEEDS, SEEDS), marks=pytest.mark.basic)
+    for first in range(FIRST + BASIC_SEEDS, FIRST + SEEDS, CHUNK):
         for scenario in SCENARIOS:
-            yield pytest.param(scenario, first, min(CHUNK, FIRST + SEEDS - first), marks=[pytest.mark.basic] if first == FIRST else [])
+            yield scenario, first, min(CHUNK, FIRST + SEEDS - first)
     for first in range(FIRST + SEEDS, FIRST + SHORT_SEEDS, CHUNK):
         yield "outages", first, min(CHUNK, FIRST + SHORT_SEEDS - first)
 
@@ -58,8 +61,7 @@ def test_open_bugs_still_fail():
         assert message in run(BIN / "sim", 1, seed, scenario, code=1, timeout=None, env=expecting_a_crash()).stderr
 
 
-@pytest.mark.basic
-@pytest.mark.parametrize("scenario", SCENARIOS)
+@pytest.mark.parametrize("scenario", [pytest.param(name, marks=[pytest.mark.basic] * (name == "outages")) for name in SCENARIOS])
 def test_same_seed_gives_same_trace(scenario):
     """A simulation is deterministic: a seed's trace depends neither on the process's environment and memory addresses, nor on the seed that
     ran before it."""

@@ -12,7 +12,7 @@ def plain(text):
 
 def defines(path, test):
     """`test` is the name of a function, or GROUP/NAME of a unit test."""
-    definition = rf"(?m)^(def|void|TEST|TEST_EACH)[ (]{test.replace('/', ', ')}[(),]"
+    definition = rf"(?m)^(def|void|TEST(_LONG)?(_EACH)?)[ (]{test.replace('/', ', ')}[(),]"
     return path.is_file() and re.search(definition, path.read_text())
 
 

@@ -193,7 +193,7 @@ static const struct trial trials[] = {{GROWTH, 0}, {GROWTH, 3},   {GROWTH, 5},  
 
 /* Rounds come to rest with every broker within a tenth of the mean, and copy at most 1.3 times the bytes that are necessary for that.
  * FULL_SIZE in the environment chooses 50 brokers and 50,000 partitions, as `make soak` does. */
-TEST_EACH(balance_figures, ends_near_the_mean_and_copies_little, trials)
+TEST_LONG_EACH(balance_figures, ends_near_the_mean_and_copies_little, trials)
 {
     if (getenv("FULL_SIZE"))
         measure(row, BROKERS_MAX, 50000, 256);

@@ -45,7 +45,7 @@ static void check_and_clean_again(struct sweep *s)
 static const enum sim_fault faults[] = {SIM_CRASH_PROCESS, SIM_CRASH_POWER, SIM_EIO, SIM_FULL};
 /* A crash, I/O error or full disk is injected at each file operation of a compaction. Afterwards the log still has the last value of each
  * key, in order, and can be compacted and appended to. */
-TEST_EACH(clean_faults, compaction_survives_a_fault_at_every_file_call, faults)
+TEST_LONG_EACH(clean_faults, compaction_survives_a_fault_at_every_file_call, faults)
 {
     const struct sweep_case c = {.before = fill, .act = open_clean_close, .after = check_and_clean_again};
 

@@ -241,7 +241,7 @@ static void run_until_crash(struct loop *loop, void *arg)
 static const uint64_t seeds[] = {1, 2, 3, 4, 5, 6, 7, 8};
 /* A compacted log with transactions is crashed at random moments. After every crash, a read_committed consumer finds the last committed
  * value of each key and no aborted value. */
-TEST_EACH(clean_txns_model, committed_values_survive_random_crashes, seeds)
+TEST_LONG_EACH(clean_txns_model, committed_values_survive_random_crashes, seeds)
 {
     struct history *h = calloc(1, sizeof(*h));
     struct sim *sim = sim_new(*row);

@@ -225,7 +225,7 @@ static bool leads_to_next_batch(int at)
 /* A flipped bit in a batch header affects only that batch, if the header or the index still leads to the next one.
  * The other batches stay readable, and after a clean shutdown the log
  * keeps its end offset. */
-TEST_EACH(damage, flipped_header_bit_affects_only_its_batch, places)
+TEST_LONG_EACH(damage, flipped_header_bit_affects_only_its_batch, places)
 {
     for (int at = 0; at < BATCH_HEAD; at++)
         for (int bit = 0; bit < (is_framing_byte(at) ? 8 : 1); bit++) {

@@ -279,20 +279,20 @@ static void sweep_row(const struct fault_row *row, bool transactions, bool for_k
 
 /* A crash or disk error is injected at each file operation of a log in turn. Afterwards no synced record is lost, no offset is used twice,
  * and the indexes are correct. */
-TEST_EACH(log_faults, log_survives_a_fault_at_every_file_call, rows)
+TEST_LONG_EACH(log_faults, log_survives_a_fault_at_every_file_call, rows)
 {
     sweep_row(row, false, false);
 }
 
 /* A crash or disk error is injected at each file operation of a log with transactions. Afterwards the log's list of aborted transactions
  * matches the batches that survived. */
-TEST_EACH(log_faults, transactions_survive_a_fault_at_every_file_call, rows)
+TEST_LONG_EACH(log_faults, transactions_survive_a_fault_at_every_file_call, rows)
 {
     sweep_row(row, true, false);
 }
 
 /* Kafka can start on a log whatever file operation a kill or a power cut has interrupted. */
-TEST_EACH(log_faults, kafka_can_start_after_a_crash_at_every_file_call, rows)
+TEST_LONG_EACH(log_faults, kafka_can_start_after_a_crash_at_every_file_call, rows)
 {
     if (row->fault == SIM_CRASH_PROCESS || row->fault == SIM_CRASH_POWER)
         sweep_row(row, true, true);

@@ -449,7 +449,7 @@ static void abort_transactions(struct loop *loop, void *arg)
 }
 
 /* A segment holds at most SEGMENT_ABORTED_MAX aborted transactions, so that compaction can keep them all in memory. */
-TEST(log_limits, a_segment_has_limited_aborted_transactions)
+TEST_LONG(log_limits, a_segment_has_limited_aborted_transactions)
 {
     in_world(abort_transactions);
 }

@@ -127,7 +127,7 @@ TEST_EACH(log_model, log_survives_random_crashes, seeds)
 }
 
 /* Across random crashes, read_committed consumers see no open transaction and skip exactly the aborted ones. */
-TEST_EACH(log_model, transactions_survive_random_crashes, seeds)
+TEST_LONG_EACH(log_model, transactions_survive_random_crashes, seeds)
 {
     run_history(*row, true, false, false);
 }

@@ -457,7 +457,7 @@ static bool crash_twice(int kill_at, int cut_at)
 }
 
 /* A killed process leaves renames that aren't synced. The next start removes files on their word, so a power cut must not undo them. */
-TEST(manifest, a_power_cut_after_a_killed_retention_is_no_damage)
+TEST_LONG(manifest, a_power_cut_after_a_killed_retention_is_no_damage)
 {
     for (int cut_at = 1; cut_at < 100; cut_at += 4)
         for (int kill_at = 1; crash_twice(kill_at, cut_at);)

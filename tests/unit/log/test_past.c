@@ -160,7 +160,7 @@ static void reopen_and_check(struct sweep *s)
 static const enum sim_fault FAULTS[] = {SIM_CRASH_PROCESS, SIM_CRASH_POWER, SIM_EIO, SIM_FULL};
 
 /* Whichever file call fails, a log's epochs and producers are right afterwards, or it knows that they are missing. */
-TEST_EACH(log_past, survives_a_fault_at_every_file_call, FAULTS)
+TEST_LONG_EACH(log_past, survives_a_fault_at_every_file_call, FAULTS)
 {
     struct past_run *r = calloc(1, sizeof(*r));
     const struct sweep_case c = {.before = prepare, .act = act, .after = reopen_and_check, .arg = r};

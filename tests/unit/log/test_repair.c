@@ -609,7 +609,7 @@ static void compact_and_damage_at_random(struct repair_world *w)
 
 /* However differently two replicas are compacted, a repair loses no live key and brings back no deleted or aborted one. If both are
  * damaged it may refuse. */
-TEST(repair, compacted_replicas_keep_exactly_the_live_keys)
+TEST_LONG(repair, compacted_replicas_keep_exactly_the_live_keys)
 {
     for (uint64_t seed = 1; seed <= 150; seed++)
         run(compact_and_damage_at_random, seed, true);

@@ -67,7 +67,7 @@ static void repair_again(struct sweep *s)
 }
 
 /* After a crash or an error at any file call of a repair, the log is whole, or knows its damage and is whole after the next pass. */
-TEST_EACH(repair, survives_a_fault_at_every_file_call, faults)
+TEST_LONG_EACH(repair, survives_a_fault_at_every_file_call, faults)
 {
     sweeps_compacted = row->compacted;
     CHECK(sweep_run(&(struct sweep_case){prepare_damage, open_and_repair, repair_again, NULL}, row->fault,

@@ -141,7 +141,7 @@ struct work {
 static const struct work WORKS[] = {{create_many}, {set_many}, {replace_many}};
 
 /* The time that the controller needs for a request grows only linearly with the number of entries in the request. */
-TEST_EACH(long_lists, request_time_is_linear_in_its_entries, WORKS)
+TEST_LONG_EACH(long_lists, request_time_is_linear_in_its_entries, WORKS)
 {
     work = row->work;
     test_check_linear(time_of_work, 100000, 100);

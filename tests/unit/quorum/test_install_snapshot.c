@@ -80,7 +80,7 @@ static void check_next_start(struct sweep *s)
 }
 
 /* After a power cut at any step, the node starts with either the old log or the snapshot, wherever that ends. */
-TEST(install_snapshot, a_power_cut_leaves_the_old_log_or_the_snapshot)
+TEST_LONG(install_snapshot, a_power_cut_leaves_the_old_log_or_the_snapshot)
 {
     for (int64_t end = 2; end <= OLD_END + 2; end++) {
         struct installation i = {.id = {end, NEW_EPOCH}};
@@ -110,7 +110,7 @@ static void check_kept_log_is_whole(struct sweep *s)
 }
 
 /* A takeover's snapshot ends where the log does, so Kafka would keep that log and serve it. A power cut therefore leaves no gap in it. */
-TEST(install_snapshot, a_log_that_reaches_the_snapshot_never_gets_a_gap)
+TEST_LONG(install_snapshot, a_log_that_reaches_the_snapshot_never_gets_a_gap)
 {
     struct installation i = {.id = {OLD_END, OLD_EPOCH}};
     const struct sweep_case takeover = {write_log_up_to_snapshot, install, check_kept_log_is_whole, &i};

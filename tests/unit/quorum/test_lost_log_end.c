@@ -224,7 +224,7 @@ static void repeating_run(struct loop *loop, void *arg)
 
 /* Quorum recovery of a voter that has lost log entries may be killed at any point. The node then is the only voter or still refuses to
  * start, so it never votes in the old quorum without entries that it acknowledged. */
-TEST(lost_end, an_interrupted_recovery_never_rejoins_the_old_quorum)
+TEST_LONG(lost_end, an_interrupted_recovery_never_rejoins_the_old_quorum)
 {
     bool whole = false;
 

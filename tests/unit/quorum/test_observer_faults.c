@@ -100,7 +100,7 @@ static const struct sweep_row rows[] = {
 };
 
 /* Whichever single file operation of an observer is hit by a fault, no metadata entry that it has passed to its broker is lost. */
-TEST_EACH(observer_faults, committed_entries_survive, rows)
+TEST_LONG_EACH(observer_faults, committed_entries_survive, rows)
 {
     int64_t nth = 1;
 

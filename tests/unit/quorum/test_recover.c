@@ -227,7 +227,7 @@ TEST(recover, an_epoch_near_its_end_is_refused)
 }
 
 /* If the power fails at any file call of a recovery, the recovery can be repeated. */
-TEST(recover, may_crash_at_any_step)
+TEST_LONG(recover, may_crash_at_any_step)
 {
     for (int at = 1;; at++) {
         struct vworld w;

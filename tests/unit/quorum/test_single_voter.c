@@ -250,7 +250,7 @@ TEST(single_voter, history_stays_as_long_as_retention_says)
 }
 
 /* Raft keeps the log in memory, so a snapshot is written after about 50,000 entries, however small they are. */
-TEST(single_voter, a_snapshot_is_due_after_so_many_entries)
+TEST_LONG(single_voter, a_snapshot_is_due_after_so_many_entries)
 {
     struct quorum_world w;
 

@@ -105,7 +105,7 @@ static const struct sweep_row rows[] = {
 };
 
 /* Whichever single file operation of a lone voter is hit by a fault, no entry that was reported as committed is lost. */
-TEST_EACH(single_voter_faults, committed_entries_survive, rows)
+TEST_LONG_EACH(single_voter_faults, committed_entries_survive, rows)
 {
     int64_t nth = 1;
 

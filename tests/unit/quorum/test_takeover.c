@@ -590,7 +590,7 @@ static const struct {
 } faults[] = {{1, SIM_CRASH_POWER}, {1, SIM_FULL}, {2, SIM_CRASH_POWER}, {2, SIM_EIO}};
 
 /* Whichever file call of a takeover fails or ends in a crash, the next start completes it and keeps what had committed. */
-TEST_EACH(takeover, it_survives_a_fault_at_each_file_call, faults)
+TEST_LONG_EACH(takeover, it_survives_a_fault_at_each_file_call, faults)
 {
     bool struck = true;
 

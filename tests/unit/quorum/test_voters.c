@@ -369,7 +369,7 @@ static void begins_with_a_snapshot(uint64_t seed)
 }
 
 /* A newly added voter can catch up from a snapshot of the metadata log. */
-TEST(voters, a_new_voter_begins_with_a_snapshot)
+TEST_LONG(voters, a_new_voter_begins_with_a_snapshot)
 {
     for (uint64_t seed = 11; seed <= 30; seed++)
         begins_with_a_snapshot(seed);

@@ -112,7 +112,7 @@ static const struct sweep_row rows[] = {
 };
 
 /* No single fault during a change of the voters loses acknowledged entries or leaves the voters inconsistent. */
-TEST_EACH(voters_faults, a_change_survives, rows)
+TEST_LONG_EACH(voters_faults, a_change_survives, rows)
 {
     int64_t nth = 1;
 
@@ -289,7 +289,7 @@ static bool fetches_a_snapshot(struct vworld *w, void *arg)
 static const int SYNC_MS[] = {0, 5, 50, 500};
 
 /* A removed voter truncates its log to what has committed. That also works if it is just replacing the log with the leader's snapshot. */
-TEST_EACH(voters_faults, a_voter_is_removed_while_it_installs_a_snapshot, SYNC_MS)
+TEST_LONG_EACH(voters_faults, a_voter_is_removed_while_it_installs_a_snapshot, SYNC_MS)
 {
     struct vworld w;
 

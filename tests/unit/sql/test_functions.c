@@ -665,7 +665,7 @@ static bool call_at_random(const struct sql_function *f, int n, const struct sql
 }
 
 /* For NULLs and extreme values, each function gives an error or a value of its type. */
-TEST(sql_functions, extreme_arguments_are_safe)
+TEST_LONG(sql_functions, extreme_arguments_are_safe)
 {
     struct sql_argument pool[LENGTH(extremes)];
     const struct sql_function *f;

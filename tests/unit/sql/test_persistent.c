@@ -168,7 +168,7 @@ static const struct {
 } faults[] = {{crash, false}, {crash, true}, {fail_next_call, true}, {run_second_process, true}};
 
 /* Each record counts once, at whichever call the process ends, the cluster fails, or a second process runs. */
-TEST_EACH(sql_persistent, results_are_exact_after_a_fault_at_any_call, faults)
+TEST_LONG_EACH(sql_persistent, results_are_exact_after_a_fault_at_any_call, faults)
 {
     bool is_idle = false;
 

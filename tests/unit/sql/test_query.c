@@ -340,7 +340,7 @@ TEST(sql_query, large_groups_keep_their_order)
 }
 
 /* Rows of 60 MB are sorted, grouped and joined in files. */
-TEST(sql_query, keeps_large_results_in_files)
+TEST_LONG(sql_query, keeps_large_results_in_files)
 {
     struct sql_world *w = shop_new(ORDERS);
 

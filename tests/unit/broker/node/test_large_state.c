@@ -379,7 +379,7 @@ static const struct {
 
 /* Operations on large hash maps, groups and transactions take linear time: 16 times the state takes about 16 times as long, not 256
  * times. */
-TEST_EACH(large_state, operations_take_linear_time, steps)
+TEST_LONG_EACH(large_state, operations_take_linear_time, steps)
 {
     test_check_linear(row->step, row->n, 20);
 }

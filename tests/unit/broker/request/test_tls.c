@@ -231,7 +231,7 @@ static void load_certificates(struct loop *loop, void *arg)
 }
 
 /* However often the certificates of a node change, its next connection to another node uses the newest ones. */
-TEST(tls, certificates_change_any_number_of_times)
+TEST_LONG(tls, certificates_change_any_number_of_times)
 {
     struct secure *s = secure_new(5, "SSL", DAY_S, "10.0.0.1");
 

@@ -72,7 +72,7 @@ static void begin_to_empty(struct world *w, const char *brokers)
 static const int SLOW_NODES[] = {0, 2};
 
 /* The sender and the receiver each keep the rate. The move ends although producers write twice as much, and they never wait for it. */
-TEST_EACH(balancer, a_busy_partition_is_throttled_and_arrives, SLOW_NODES)
+TEST_LONG_EACH(balancer, a_busy_partition_is_throttled_and_arrives, SLOW_NODES)
 {
     struct world w;
     int seconds = 0;

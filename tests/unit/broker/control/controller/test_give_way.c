@@ -103,7 +103,7 @@ static int64_t count_log_lines(const struct world *w, enum trace_id id)
 }
 
 /* A node whose disk is full, metadata and all, gives way with one change and one log line. It returns when it has room again. */
-TEST_EACH(sick_node, a_full_disk_costs_clients_a_moment, ROLES)
+TEST_LONG_EACH(sick_node, a_full_disk_costs_clients_a_moment, ROLES)
 {
     struct world w;
     int32_t epoch;

@@ -106,7 +106,7 @@ TEST(metadata_disk, a_failed_leader_is_replaced_at_once)
 }
 
 /* If metadata disks fail at random moments, one at a time, topic creation still succeeds and all nodes end up with the same metadata. */
-TEST(metadata_disk, disks_break_at_any_moment)
+TEST_LONG(metadata_disk, disks_break_at_any_moment)
 {
     int stops = 0;
 

@@ -52,7 +52,7 @@ static void fill(struct three_nodes *w, int i, int via)
 }
 
 /* A Raft leader whose metadata disk is so full that it has to use its reserved space hands the leadership to a voter with free space. */
-TEST(metadata_disk_full, a_leader_on_reserve_hands_over)
+TEST_LONG(metadata_disk_full, a_leader_on_reserve_hands_over)
 {
     for (uint64_t seed = 1; seed <= 6; seed++) {
         struct three_nodes w;
@@ -82,7 +82,7 @@ TEST(metadata_disk_full, a_leader_on_reserve_hands_over)
 
 /* If the metadata disks of all voters are full, the Raft leader keeps leading. Waiting requests complete as soon as one voter has free
  * space. */
-TEST(metadata_disk_full, a_leader_stays_if_all_disks_are_full)
+TEST_LONG(metadata_disk_full, a_leader_stays_if_all_disks_are_full)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
         struct three_nodes w;
@@ -110,7 +110,7 @@ TEST(metadata_disk_full, a_leader_stays_if_all_disks_are_full)
 
 /* A Raft leader whose metadata disk is full, including its reserved space, is replaced. It rejoins as a follower when there is free
  * space. */
-TEST(metadata_disk_full, a_leader_without_free_space_hands_over)
+TEST_LONG(metadata_disk_full, a_leader_without_free_space_hands_over)
 {
     for (uint64_t seed = 1; seed <= 6; seed++) {
         struct three_nodes w;

@@ -412,7 +412,7 @@ static const struct {
 } vanishing[] = {{false, true}, {true, false}, {true, true}};
 
 /* With the defaults, all nodes know within 2 s that a machine has vanished: a broker's, the active controller's, or both at once. */
-TEST_EACH(dead_brokers, a_vanished_machine_is_fenced_within_two_seconds, vanishing)
+TEST_LONG_EACH(dead_brokers, a_vanished_machine_is_fenced_within_two_seconds, vanishing)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
         struct cluster t;

@@ -87,7 +87,7 @@ TEST(restart, leads_in_a_new_epoch_after_a_power_cut)
 }
 
 /* A shutdown completes whichever of its file operations fails. */
-TEST(restart, a_stop_completes_if_a_directory_fails)
+TEST_LONG(restart, a_stop_completes_if_a_directory_fails)
 {
     static const int64_t STOP_NS = 60000000000;
     int64_t calls = 1;
@@ -270,7 +270,7 @@ static struct node_world *second_directory_world(void)
 
 /* If a log directory fails at startup, its partition is never recreated empty in another directory. It returns a storage error until the
  * disk works again, while new topics work. */
-TEST(restart, a_partition_of_a_failed_directory_is_not_recreated)
+TEST_LONG(restart, a_partition_of_a_failed_directory_is_not_recreated)
 {
     int64_t calls = 1, before, at;
     int failed = 0;

@@ -123,7 +123,7 @@ static size_t memory_to_catch_up(int partitions, int batch_mib)
 }
 
 /* A broker that catches up needs no memory for each partition. */
-TEST(fetch_memory, does_not_grow_with_the_partitions)
+TEST_LONG(fetch_memory, does_not_grow_with_the_partitions)
 {
     CHECK(memory_to_catch_up(20, 1) < 8 * MIB);
 }
@@ -182,7 +182,7 @@ static void begin_slow_response(struct world *w, int batch_mib)
 }
 
 /* A response that trickles in delays no other leader's, and is completed too. */
-TEST_EACH(fetch_memory, a_slow_leader_delays_no_other, batches)
+TEST_LONG_EACH(fetch_memory, a_slow_leader_delays_no_other, batches)
 {
     struct world w;
 

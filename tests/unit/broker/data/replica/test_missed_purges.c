@@ -90,7 +90,7 @@ static const struct {
 
 /* A replica that has missed the end of a key or of a transaction is copied anew, also after all others have restarted.
  * That raises no alarm. */
-TEST_EACH(missed_purges, only_a_replica_that_differs_is_copied, absences)
+TEST_LONG_EACH(missed_purges, only_a_replica_that_differs_is_copied, absences)
 {
     const char *const settings[] = {"transaction.partition.verification.enable=false",
                                     "producer.id.expiration.ms=1000"};

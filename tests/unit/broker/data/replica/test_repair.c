@@ -336,7 +336,7 @@ TEST(replica_repair, later_damage_is_not_skipped_with_an_old_permission)
 }
 
 /* A node stops cleanly at any moment of a repair, and its next run completes the repair. */
-TEST(replica_repair, a_node_stops_at_any_moment_of_a_repair)
+TEST_LONG(replica_repair, a_node_stops_at_any_moment_of_a_repair)
 {
     for (int ms = 0; ms < 1200; ms += 100) {
         struct cluster c;
@@ -358,7 +358,7 @@ TEST(replica_repair, a_node_stops_at_any_moment_of_a_repair)
 }
 
 /* A replica may be removed at any moment of its repair. */
-TEST(replica_repair, a_replica_is_removed_at_any_moment_of_its_repair)
+TEST_LONG(replica_repair, a_replica_is_removed_at_any_moment_of_its_repair)
 {
     for (int ms = 0; ms < 1200; ms += 100) {
         struct cluster c;

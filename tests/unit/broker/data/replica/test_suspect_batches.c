@@ -93,7 +93,7 @@ static void add_file(void *arg, const char *path, bool is_dir, int64_t size)
 {
     struct digest *d = arg;
     uint8_t bytes[SEGMENT_BYTES];
-    struct slice rest = slice_of(bytes, 0);
+    struct slice rest = {bytes, 0};
     struct batch_view v;
 
     if (!strstr(path, d->prefix) || strcmp(path + strlen(path) - strlen(".log"), ".log") != 0)
@@ -534,7 +534,7 @@ static void put_misdirected_batches_after_gap(struct cluster *c, char key)
 {
     enum { GAP = 10 };
     uint8_t bytes[SEGMENT_BYTES];
-    struct slice all = slice_of(bytes, 0);
+    struct slice all = {bytes, 0};
     struct batch_view v;
 
     CHECK_OK(sim_file_read(c->nodes.sim, 1, SEGMENT, 0, bytes, sizeof(bytes), &all.len));
@@ -559,7 +559,7 @@ static const struct {
 
 /* A compacted log without a manifest wins an election by misdirected batches after a gap. The records in that gap stay, even if a
  * replica that lags copies the gap. Then the operator decides, unless the batches have replaced their keys. */
-TEST_EACH(suspect_batches, a_misdirected_gap_removes_no_record, gaps)
+TEST_LONG_EACH(suspect_batches, a_misdirected_gap_removes_no_record, gaps)
 {
     struct cluster c;
     uint32_t good;

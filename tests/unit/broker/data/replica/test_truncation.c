@@ -265,7 +265,7 @@ static const struct {
                   {2, FOLDER}};
 
 /* All nodes are killed, and the first to return has lost files. No other replica removes a record, and it gets all of them back. */
-TEST_EACH(truncation, lost_files_cost_other_replicas_nothing, lost_files)
+TEST_LONG_EACH(truncation, lost_files_cost_other_replicas_nothing, lost_files)
 {
     struct three_nodes w;
     struct uuid topic;

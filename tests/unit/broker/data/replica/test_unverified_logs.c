@@ -102,7 +102,7 @@ static const struct {
               {"compact", FOLDER "/00000000000000000002."}};
 
 /* After an upgrade no replica has a manifest. All become verified, and only one that has lost a segment copies anything. */
-TEST_EACH(unverified_logs, only_a_replica_that_has_lost_files_copies, losses)
+TEST_LONG_EACH(unverified_logs, only_a_replica_that_has_lost_files_copies, losses)
 {
     for (int bad = 0; bad < 2; bad++) {
         struct three_nodes w;
@@ -178,7 +178,7 @@ TEST(unverified_logs, a_wrong_epoch_is_replaced)
 
 /* With the third replica down, a replica gets its lost files back from the second. In a compacted topic the second has to be verified
  * first, which may take the timeout. */
-TEST_EACH(unverified_logs, two_replicas_need_no_third, losses)
+TEST_LONG_EACH(unverified_logs, two_replicas_need_no_third, losses)
 {
     for (int bad = 0; bad < 2; bad++) {
         struct three_nodes w;
@@ -486,7 +486,7 @@ TEST(unverified_logs, a_batch_does_not_pass_for_the_leaders)
 static void replace_batch(struct three_nodes *w, int i, int number)
 {
     uint8_t bytes[SEGMENT_BYTES];
-    struct slice all = slice_of(bytes, 0), rest;
+    struct slice all = {bytes, 0}, rest;
     struct batch_view v;
 
     CHECK_OK(sim_file_read(w->sim, i + 1, SEGMENT(0), 0, bytes, sizeof(bytes), &all.len));

@@ -191,7 +191,7 @@ static void start_move(struct node_world *w, const char *dir)
 }
 
 /* A key that is deleted after a slow move has copied it stays deleted, and the move doesn't start over. */
-TEST(cleaner, a_move_brings_no_deleted_key_back)
+TEST_LONG(cleaner, a_move_brings_no_deleted_key_back)
 {
     static const struct node_setting settings[] = {{"cleanup.policy", "compact"},
                                                    {"segment.index.bytes", "4"},

@@ -129,7 +129,7 @@ static void delete_topic_and_pass_the_log(struct three_nodes *w)
 }
 
 /* The directory is also deleted if the leader has dropped that part of its log, and sends a snapshot. */
-TEST(deleted_topics, directory_is_deleted_after_a_snapshot)
+TEST_LONG(deleted_topics, directory_is_deleted_after_a_snapshot)
 {
     struct three_nodes w;
 
@@ -259,7 +259,7 @@ TEST(deleted_topics, running_node_keeps_what_a_restored_snapshot_lacks)
 }
 
 /* If the snapshot is from the leader that it has followed before, the topic was certainly deleted. */
-TEST(deleted_topics, running_node_deletes_what_a_snapshot_of_its_leader_lacks)
+TEST_LONG(deleted_topics, running_node_deletes_what_a_snapshot_of_its_leader_lacks)
 {
     struct three_nodes w;
 

@@ -247,7 +247,7 @@ static bool crash_at(struct node_world *w, int nth, enum sim_fault fault)
 
 /* Once the broker has accepted a replica's move to another log directory, it completes the move, whichever disk operation a crash
  * interrupts. */
-TEST_EACH(directory_moves, an_accepted_move_completes_after_any_crash, CRASHES)
+TEST_LONG_EACH(directory_moves, an_accepted_move_completes_after_any_crash, CRASHES)
 {
     bool crashed = true;
 
@@ -272,7 +272,7 @@ TEST_EACH(directory_moves, an_accepted_move_completes_after_any_crash, CRASHES)
 
 /* A broker crashes after accepting a replica's move to another log directory, and crashes again while it restarts. It still completes the
  * move. */
-TEST_EACH(directory_moves, an_accepted_move_completes_after_a_crash_during_the_restart, CRASHES)
+TEST_LONG_EACH(directory_moves, an_accepted_move_completes_after_a_crash_during_the_restart, CRASHES)
 {
     bool crashed = true;
 
@@ -513,7 +513,7 @@ TEST(directory_moves, deleted_records_stay_deleted_after_a_crash)
 
 /* After a replica has moved to another log directory, a crash interrupts the first checkpoint at any disk operation. Records that
  * DeleteRecords had deleted stay deleted. */
-TEST(directory_moves, deleted_records_stay_deleted_if_a_crash_interrupts_the_checkpoints)
+TEST_LONG(directory_moves, deleted_records_stay_deleted_if_a_crash_interrupts_the_checkpoints)
 {
     struct node_world *w = world(13, "log.flush.offset.checkpoint.interval.ms=2000");
 

@@ -72,7 +72,7 @@ static int16_t produce_error(struct node_world *w, int first)
 static int fill(struct node_world *w)
 {
     int16_t code;
-    char name[16];
+    char name[32];
     int n = 0, made = 0;
 
     CHECK_EQ(node_topic(w, "t", 1, durable, 1), 0);

@@ -364,7 +364,7 @@ TEST(slow_disk, a_slow_directory_delays_no_other_directory)
 }
 
 /* While each sync in one log directory of every node takes 2 s, replicated requests that need no sync there are answered within 50 ms. */
-TEST(slow_disk, a_slow_directory_delays_no_replication)
+TEST_LONG(slow_disk, a_slow_directory_delays_no_replication)
 {
     check_beside_slow_syncs(NODES_MAX, SLOW);
 }
@@ -380,7 +380,7 @@ static void fetch_from_disk(struct client *c)
 }
 
 /* While four consumers read from a disk that takes 2 s for each read, other requests are answered within 50 ms, on one node and on three. */
-TEST(slow_disk, cold_reads_delay_no_other_requests)
+TEST_LONG(slow_disk, cold_reads_delay_no_other_requests)
 {
     for (int nodes = 1; nodes <= NODES_MAX; nodes += 2) {
         struct world *w = world_new(nodes, SLOW);

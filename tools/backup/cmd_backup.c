@@ -193,7 +193,7 @@ void cmd_backup(struct tool *t)
         tool_usage(t, "backup needs one of list, verify and delete");
     else if (action == delete_point && !flag_given(&t->flags, "point"))
         tool_usage(t, "delete needs the point: --point NUMBER");
-    if (t->ended)
+    if (!action || t->ended)
         return;
     t->world->interruptible(t->world->arg);
     if (!backup_source_open(t, &source))

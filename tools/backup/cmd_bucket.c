@@ -270,8 +270,10 @@ static void reattach(struct comparison *x)
         .empty = "The metadata knows all tiered records.\n"};
     struct tool *t = x->t;
     int possible = 0, failed = 0;
-    const char **refusals = find_forgotten(x) ? find_refusals(x) : NULL;
 
+    if (!find_forgotten(x))
+        return;
+    const char **refusals = find_refusals(x);
     if (t->ended)
         return;
     for (int i = 0; i < x->forgotten.n; i++)

@@ -28,12 +28,12 @@ const char *line_rules_set(struct line_rules *r, const char *name, const char *v
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         if (strcmp(rows[i].name, name) != 0)
             continue;
+        if (rows[i].text && !*value)
+            return "it can't be empty";
+        if (rows[i].text)
+            *rows[i].text = value;
         if (rows[i].flag)
             *rows[i].flag = slice_is_true(SLICE(value));
-        else if (!*value)
-            return "it can't be empty";
-        else
-            *rows[i].text = value;
         return NULL;
     }
     return "there is no such property; `weir produce --help` lists them";

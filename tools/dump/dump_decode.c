@@ -47,7 +47,7 @@ void dump_control(struct slice key, struct slice value, struct arena *a, struct 
     if ((kind == CONTROL_ABORT || kind == CONTROL_COMMIT) && value.len >= 6) {
         bytes_printf(out, " endTxnMarker: %s coordinatorEpoch: %d",
                      kind == CONTROL_ABORT ? "ABORT" : "COMMIT", (int32_t)get_be32(value.p + 2));
-    } else if (kind >= CONTROL_LEADER_CHANGE && kind <= CONTROL_KRAFT_VOTERS) {
+    } else if (kind >= 0 && kind <= CONTROL_KRAFT_VOTERS && kinds[kind].message) {
         bytes_printf(out, "%s", kinds[kind].before);
         print_message_json(kinds[kind].message, value, a, out);
     } else {

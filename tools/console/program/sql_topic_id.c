@@ -126,6 +126,7 @@ static bool ask_brokers(struct sql_cluster *c, const char *topic, enum sql_broke
     arena_init(&a, c->console->heap, SIZE_MAX);
     for (struct slice rest = slice_of(c->brokers.p, c->brokers.len - 1), one; slice_cut(&rest, ',', &one);)
         *vector_add(&a, &addresses) = one;
+    ASSERT(addresses.n > 0); /* even an empty text has one part */
 
     bool ok = ask_broker(c, &a, addresses.v[c->id_failures % addresses.n], topic, began_us, id);
 

@@ -73,7 +73,7 @@ static bool send_statement(struct request *q)
     q->call.consume = consume_body;
     if (http_call(client->io, &q->call, &body)) {
         if (q->call.status != 200 && !r->has_failed)
-            sql_response_read_error(r, sql_response_parse(r, bytes_slice(&body)));
+            sql_response_read_error(r, sql_response_parse(r->arena, bytes_slice(&body)));
         else if (q->is_query)
             sql_response_read_rows(r, &body, true);
         else
@@ -118,9 +118,8 @@ static bool run_statement(struct sql_client *client, struct arena *a, struct sli
                             : sql_token_is(first, "SELECT WITH ( PRINT");
     const bool only_reads = is_query || sql_token_is(first, "SHOW LIST DESCRIBE EXPLAIN");
 
-    if (sql_take_statement(&rest).p &&
-        sql_take_statement(&rest)
-            .p) /* a variable has added a second statement, which sql_parse() has refused */
+    sql_take_statement(&rest);
+    if (sql_take_statement(&rest).p) /* a variable has added a statement, and sql_parse() has set the error */
         return false;
     if (s && (s->kind == SQL_STATEMENT_SET || s->kind == SQL_STATEMENT_DEFINE))
         return sql_run_assignment(client->heap, &client->settings, &client->variables, s, e);
@@ -165,6 +164,9 @@ bool sql_client_run(struct sql_client *client, struct slice text, struct sql_out
 
 bool sql_client_define(struct sql_client *client, const char *name, const char *value, struct sql_error *e)
 {
+    if (!utf8_ok(SLICE(name)) ||
+        !utf8_ok(SLICE(value))) /* the server would get another text, and so run another statement */
+        return sql_fail(e, "the name and the value of a variable must be UTF-8");
     return sql_variables_put(client->heap, &client->variables, name, value, e);
 }
 

@@ -360,7 +360,7 @@ static void show_entity(struct sql_response *r, const struct doc *entity)
 
 void sql_response_read_entities(struct sql_response *r, struct slice body)
 {
-    const struct doc *entities = sql_response_parse(r, body);
+    const struct doc *entities = sql_response_parse(r->arena, body);
 
     if (!doc_is(entities, DOC_ARRAY))
         sql_response_refuse(r);

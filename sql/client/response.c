@@ -4,9 +4,9 @@
 #include "base/text/utf8.h"
 #include "sql/syntax/token.h"
 
-const struct doc *sql_response_parse(struct sql_response *r, struct slice json)
+const struct doc *sql_response_parse(struct arena *a, struct slice json)
 {
-    return doc_parse(r->arena, json.p ? json : SLICE(""), &(struct doc_options){.allows_nul = true}, NULL);
+    return doc_parse(a, json.p ? json : SLICE(""), &(struct doc_options){.allows_nul = true}, NULL);
 }
 
 void sql_response_begin(struct sql_response *r, struct sql_result result)

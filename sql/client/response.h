@@ -29,6 +29,6 @@ void sql_response_end(struct sql_response *r); /* ends the result, if one has be
 
 /* ---- for the readers ---- */
 
-const struct doc *sql_response_parse(struct sql_response *r, struct slice json); /* NULL: it is invalid */
+const struct doc *sql_response_parse(struct arena *a, struct slice json); /* NULL: it is invalid */
 void sql_response_begin(struct sql_response *r, struct sql_result result);
 void sql_response_refuse(struct sql_response *r); /* fails, because the response isn't one of the API */

@@ -246,7 +246,7 @@ static bool read_item(struct sql_response *r, struct arena *scratch, struct slic
     if (json_next(scratch, &rest, &name, &first) && slice_is(name, "row") && !slice_is(first, "null"))
         return read_row(r, scratch, first);
 
-    const struct doc *item = sql_response_parse(r, text);
+    const struct doc *item = sql_response_parse(scratch, text);
     const struct doc *header = doc_get(item, "header"), *error = doc_get(item, "errorMessage");
 
     if (doc_is(header, DOC_OBJECT) && !read_header(r, header))
@@ -261,7 +261,7 @@ static bool read_item(struct sql_response *r, struct arena *scratch, struct slic
 /* A record's value may have line breaks. So a line that looks like an error is one only if the response ends with it. */
 static void read_printed_line(struct sql_response *r, struct arena *scratch, struct slice line, bool is_last)
 {
-    const struct doc *error = is_last ? sql_response_parse(r, line) : NULL;
+    const struct doc *error = is_last ? sql_response_parse(scratch, line) : NULL;
     struct bytes text = {.heap = scratch->heap};
 
     if (doc_get(error, "error_code")) {

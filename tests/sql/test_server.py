@@ -298,6 +298,10 @@ def test_the_command_prints_a_topic_through_a_server(broker, server):
 def test_no_variable_gets_a_change_past_read_only(broker, server):
     for value, sql in (("DROP", "${x} STREAM orders"), ("TOPICS; DROP STREAM orders", "SHOW ${x}"), ("; DROP", "${x} STREAM orders")):
         error_of(broker, sql, "--server", server.url, "--read-only", "-d", f"x={value}")
+    # In JSON, the invalid byte of this name would become U+FFFD. Only the server would then replace the second variable.
+    refused = broker.weir("sql", "--server", server.url, "--read-only", "-d", "a=/*", "-d", "\udcff=*/ DROP STREAM orders --",
+                          input="${a} ${\ufffd} */ SHOW STREAMS", code=2)
+    assert "UTF-8" in refused.stderr
     assert "ORDERS" in [row["stream"] for row in query(broker, "SHOW STREAMS", "--server", server.url, "--read-only")]
 
 

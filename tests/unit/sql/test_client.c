@@ -117,3 +117,21 @@ TEST_EACH(sql_client, reads_a_response_or_refuses_it, responses)
     check_response(row, 1);
     check_response(row, 1000);
 }
+
+/* A push query may run for days, so no line that isn't a row may leave memory behind. */
+TEST(sql_client, keeps_nothing_of_unknown_lines)
+{
+    struct heap *heap = heap_new(true);
+    struct bytes body = {.heap = heap};
+    struct arena arena;
+    struct sql_error e = {0};
+    struct sql_response r = {.arena = &arena, .text = SLICE(STATEMENT), .e = &e};
+
+    arena_init(&arena, heap, SIZE_MAX);
+    for (int i = 0; i < 1000; i++) {
+        bytes_printf(&body, "{\"unknown\":[1,2,3]},\n");
+        sql_response_read_rows(&r, &body, false);
+    }
+    CHECK(!r.has_failed && heap_used(heap) < 10000);
+    heap_drop(heap);
+}

@@ -1,6 +1,7 @@
 #include "metadata/broker_health.h"
 #include "metadata/decide/decide.h"
 #include "proto/order.h"
+#include "proto/schema/BrokerHeartbeat.h"
 #include "proto/wire.h"
 #include <stdlib.h>
 

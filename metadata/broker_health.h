@@ -13,7 +13,6 @@
  * Loop: the control loop. The queries accept NULL, which means that all brokers are healthy. */
 #pragma once
 #include "metadata/image.h"
-#include "proto/schema/BrokerHeartbeat.h"
 
 enum { DAMAGED_REPLICAS_MAX = 1000, UNVERIFIED_REPLICAS_MAX = 1000 }; /* in one heartbeat */
 

@@ -33,7 +33,6 @@
 #include "proto/records/UserScramCredentialRecord.h"
 #include "proto/schema/BrokerHeartbeat.h"
 #include "proto/schema/BrokerRegistration.h"
-#include "proto/schema/UpdateFeatures.h"
 
 enum { CTL_FLIGHT_MAX = 4, CTL_BATCH_MAX = 1000, CTL_STEP_MAX = 300, CTL_BATCH_BYTES = 1 << 20 };
 

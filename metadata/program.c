@@ -2,6 +2,8 @@
 #include "base/text/text.h"
 #include "metadata/features.h"
 #include "metadata/image.h"
+#include "proto/schema/ApiVersions.h"
+#include "proto/schema/BrokerRegistration.h"
 #include "proto/wire.h"
 
 const char *node_program_name(enum node_program p)

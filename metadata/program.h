@@ -5,8 +5,6 @@
  *     written_by_kafka    Kafka has written this log, directory or record last
  *     from_kafka          Kafka has used this directory or cluster at some time, and may come back to it */
 #pragma once
-#include "proto/schema/ApiVersions.h"
-#include "proto/schema/BrokerRegistration.h"
 #include <stdbool.h>
 #include <stdint.h>
 

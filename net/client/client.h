@@ -22,7 +22,6 @@
 #include "net/client/connect_error.h"
 #include "net/client/local_request.h"
 #include "net/host_lookup.h"
-#include "proto/schema/ApiVersions.h"
 #include "proto/wire.h"
 
 struct ApiVersionsResponse;

@@ -150,15 +150,30 @@ static void discard_found_copy(struct msg *call)
               found_copy_free);
 }
 
+/* True if the metadata gives this broker the replica of which `f` is a copy. */
+static bool is_replica_assigned(const struct store *st, const struct found_copy *f)
+{
+    enum log_dir_kind kind;
+    struct slice name;
+    int32_t index;
+    const struct image_topic *topic =
+        log_dir_parse(f->name, &kind, &name, &index) ? image_topic_by_name(st->owner->image, name) : NULL;
+    const struct image_partition *ip = topic ? image_partition(topic, index) : NULL;
+
+    return ip && ids_has(partition_replicas(ip), st->owner->node->id);
+}
+
 /* After a clean stop, a copy continues. After a crash, the move starts over with a new copy, and only then is the old one removed. But a copy stays
- * while its replica is offline or damaged, because it may have records that the replica's disk has lost. */
+ * while its replica is missing, offline or damaged, because it may have records that the replica's disk has lost. A replica is missing if
+ * its log directory was already unreadable at the start, for example. */
 static void resume_found_move(struct msg *call)
 {
     struct found_copy *f = container_of(call, struct found_copy, job.call);
     struct store *st = f->all->store;
     const struct stored_partition *s = map_get(&st->partitions, replica_name_of_copy(f));
     struct open_log *o = s && s->dir != f->dir ? usable_log(st, s) : NULL;
-    const bool is_needed = s && s->dir != f->dir && (!o || (!o->move && log_damage(o->log)->n > 0));
+    const bool is_needed =
+        s ? s->dir != f->dir && (!o || (!o->move && log_damage(o->log)->n > 0)) : is_replica_assigned(st, f);
     const bool is_kept = st->dirs[f->dir].past.clean || is_needed;
 
     if (f->all->stopped) {

@@ -657,6 +657,64 @@ TEST_EACH(directory_moves, a_damaged_copy_never_replaces_the_replica, bad_copies
     node_world_drop(w);
 }
 
+/* Kills the broker while it moves t-0. Returns the replica's directory, and stores the path of the copy's first segment. */
+static int crash_during_move(struct node_world *w, char copy[static 128])
+{
+    int from;
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    append(w, 10);
+    from = dir_in_metadata(w);
+    CHECK_EQ(move_to(w, other_dir(from), "t"), 0);
+    node_run(w, 1000);
+    node_world_crash(w, SIM_PROCESS);
+    sim_files(w->sim, 1, other_dir(from), find_copied_segment, copy);
+    CHECK(sim_file_size(w->sim, 1, copy) > 0);
+    return from;
+}
+
+static const char *const UNREADABLE[] = {"", "/t-0/"}; /* the whole log directory, or only the replica */
+
+/* After a crash, an unfinished copy stays while its replica is offline, because the copy may have the only records that are left. */
+TEST_EACH(directory_moves, the_copy_of_an_offline_replica_stays, UNREADABLE)
+{
+    struct node_world *w = world(18, "replica.alter.log.dirs.io.max.bytes.per.second=200000");
+    char copy[128] = "", unreadable[64];
+    const int from = crash_during_move(w, copy);
+    const int64_t size = sim_file_size(w->sim, 1, copy);
+
+    snprintf(unreadable, sizeof(unreadable), "/data/%d%s", from, *row);
+    sim_disk_forbid(w->sim, 1, unreadable);
+    node_world_start(w);
+    node_run(w, 1000);
+    CHECK_EQ(sim_file_size(w->sim, 1, copy), size);
+    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_copy_not_resumed), 1);
+    node_world_drop(w);
+}
+
+static void make_orphaned_copy(struct loop *loop, void *io)
+{
+    CHECK_OK(dir_make(io, "/data/0/deleted-0.00000000000000000000000000000001-future"));
+}
+
+/* After a crash, the broker removes an unfinished copy of a partition that it no longer has. */
+TEST(directory_moves, the_copy_of_a_deleted_replica_is_removed)
+{
+    struct node_world *w = world(19, "log.durable=false");
+    struct io *io;
+    int leftovers = 0;
+
+    node_world_crash(w, SIM_PROCESS);
+    io = sim_node(w->sim, 1);
+    CHECK(sim_call(w->sim, io, LOOP_DISK, make_orphaned_copy, io));
+    sim_crash(w->sim, 1, SIM_PROCESS);
+    node_world_start(w);
+    node_run(w, 1000);
+    sim_files(w->sim, 1, "/data", count_leftover, &leftovers);
+    CHECK_EQ(leftovers, 0);
+    node_world_drop(w);
+}
+
 /* cordoned.log.dirs keeps new replicas out of a directory or of the whole broker. Existing replicas stay. */
 TEST(directory_moves, cordoned_directories_get_nothing_new)
 {

@@ -204,6 +204,58 @@ TEST(sasl, an_unknown_user_gets_a_salt_too)
     free(salt[1].p);
 }
 
+#define WITH_ZEROS(text) text, sizeof(text) - 1
+
+static const struct {
+    enum sasl_mechanism mechanism;
+    const char *message;
+    size_t len;
+    enum err err;
+} authorization_ids[] = {
+    {SASL_PLAIN, WITH_ZEROS("alice\0alice\0secret"), E_OK},
+    {SASL_PLAIN, WITH_ZEROS("bob\0alice\0secret"), E_SASL_AUTHENTICATION_FAILED},
+    {SASL_SCRAM_SHA_256, WITH_ZEROS("n,a=alice,n=alice,r=abc"), E_OK},
+    {SASL_SCRAM_SHA_256, WITH_ZEROS("n,a=bob,n=alice,r=abc"), E_SASL_AUTHENTICATION_FAILED},
+};
+
+/* A client that logs in as alice can't ask to act as bob: the authorization id of its first message must be its own name. */
+TEST_EACH(sasl, a_user_cannot_act_as_another_user, authorization_ids)
+{
+    struct exchange *x = exchange_new();
+    const struct sasl_world w = {.random = random_fill, .scram = alice, .arg = x};
+    struct sasl_server server = {.rules = x->rules, .mechanism = row->mechanism, .arena = &x->arena};
+    struct sasl_result result = {0};
+
+    CHECK_EQ(sasl_server_step(&server, slice_of(row->message, row->len), &w, &result), row->err);
+    CHECK(!row->err || !result.done);
+    exchange_drop(x);
+}
+
+/* The broker makes up a credential for an unknown user. Even a client that has a valid proof for that credential is refused. */
+TEST(sasl, an_unknown_user_is_refused_with_a_valid_proof)
+{
+    struct exchange *x = exchange_new();
+    const struct sasl_world w = {.random = random_fill, .scram = alice, .arg = x};
+    struct sasl_server server = {.rules = x->rules, .mechanism = SASL_SCRAM_SHA_256, .arena = &x->arena};
+    struct scram client = {.arena = &x->arena, .digest = DIGEST_SHA256};
+    const uint8_t random[SCRAM_NONCE] = {7};
+    struct sasl_result result = {0};
+    uint8_t salted[DIGEST_MAX];
+    struct slice proof, signature;
+
+    CHECK_OK(sasl_server_step(&server, scram_begin(&client, SLICE("mallory"), random), &w, &result));
+    CHECK_OK(scram_prove(&client, result.token, SLICE("guess"), &proof));
+    /* No password for the made-up credential is known, so the test replaces the credential. */
+    const struct slice salt = server.scram.credential.salt;
+    password_stretch(DIGEST_SHA256, SLICE("guess"), salt, 4096, salted);
+    server.scram.credential =
+        scram_credential_make(DIGEST_SHA256, slice_of(salted, 32), salt, 4096, &x->arena);
+    CHECK_OK(scram_verify(&server.scram, proof, &signature));
+    CHECK_EQ(sasl_server_step(&server, proof, &w, &result), E_SASL_AUTHENTICATION_FAILED);
+    CHECK(!result.done);
+    exchange_drop(x);
+}
+
 /* Before a client has authenticated, it may only send ApiVersions and log in. */
 TEST(sasl, nothing_is_served_before_the_login)
 {

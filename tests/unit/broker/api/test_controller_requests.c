@@ -2,6 +2,7 @@
  * tested in tests/unit/metadata. */
 #include "base/fairness/account.h"
 #include "base/trace.h"
+#include "broker/api/handlers.h"
 #include "broker/node/node.h"
 #include "broker/request/audit_backlog.h"
 #include "broker/security/authorize.h"
@@ -322,6 +323,31 @@ TEST(api_quorum, an_envelope_does_not_wait_for_the_audit_log)
     }
     account_unref(them);
     node->authorizer = NULL;
+    node_world_drop(w);
+}
+
+/* Without ClusterAction, a client can send none of the requests that only nodes send to a controller, nor fetch the metadata log. */
+TEST(api_quorum, requests_of_nodes_need_cluster_action)
+{
+    static const struct authorizer refuses = {.super_users = NULL};
+    struct node_world *w = quorum_world(8);
+
+    w->whole->node->authorizer = &refuses;
+    for (const struct handler *h = handler_next(NULL); h; h = handler_next(h)) {
+        const struct proto_api *api = proto_api(h->key);
+        struct bytes text;
+
+        if (h->on & ON_BROKER && h->key != API_Fetch)
+            continue;
+        const void *out = node_request(w, CONTROLLER_WIRE, -1, node_in(w, CONTROLLER_WIRE, h->key));
+        bytes_init(&text, w->requests[CONTROLLER_WIRE].arena.heap);
+        proto_json(api->response, api->stable_max, out, &text);
+        bytes_add(&text, "", 1);
+        if (!strstr((const char *)text.p, "\"errorCode\":31")) /* CLUSTER_AUTHORIZATION_FAILED */
+            test_fail(__FILE__, __LINE__, "%s responds with %s", api->name, (const char *)text.p);
+        bytes_drop(&text);
+    }
+    w->whole->node->authorizer = NULL;
     node_world_drop(w);
 }
 

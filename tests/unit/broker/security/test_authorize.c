@@ -622,6 +622,42 @@ TEST(authorize, a_pattern_sees_only_permitted_topics)
     node_world_drop(w);
 }
 
+static const struct ConsumerGroupDescribeResponse_DescribedGroup *describe_consumers(struct node_world *w)
+{
+    const struct ConsumerGroupDescribeResponse *out = node_request(w, 0, -1, of_members(w, NULL));
+
+    return &out->groups.v[0];
+}
+
+/* ConsumerGroupDescribe shows no members to a client that may describe the group, but not a topic that is assigned to a member. */
+TEST(authorize, a_group_reveals_no_hidden_topic)
+{
+    struct node_world *w = node_world_new(2, 1, NULL, 0);
+    const struct ConsumerGroupDescribeResponse_DescribedGroup *g;
+    struct ConsumerGroupHeartbeatRequest *in;
+    struct slice topic = SLICE("t");
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    (void)node_request(w, 0, 3, of_coordinator(w, NULL)); /* creates the topic in which groups are stored */
+    node_run(w, 1000);
+    in = node_in(w, 0, API_ConsumerGroupHeartbeat);
+    in->group_id = group;
+    in->member_id = SLICE("m");
+    in->rebalance_timeout_ms = 30000;
+    in->subscribed_topic_names.v = &topic;
+    in->subscribed_topic_names.n = 1;
+    in->topic_partitions.n = 0;
+    CHECK_EQ(((const struct ConsumerGroupHeartbeatResponse *)node_request(w, 0, -1, in))->error_code, 0);
+    w->whole->node->authorizer = &everyone;
+    CHECK_EQ(describe_consumers(w)->members.n, 1);
+    reserve(w, RES_TOPIC, "t");
+    g = describe_consumers(w);
+    CHECK_EQ(g->error_code, err_wire(E_TOPIC_AUTHORIZATION_FAILED));
+    CHECK_EQ(g->members.n, 0);
+    w->whole->node->authorizer = NULL;
+    node_world_drop(w);
+}
+
 static void transactional_id_add(struct node_world *w, const char *name)
 {
     const struct InitProducerIdResponse *out;

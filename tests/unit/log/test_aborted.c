@@ -130,6 +130,28 @@ TEST(aborted, corrupt_index_is_rebuilt_on_read)
     run(damaged_later);
 }
 
+static void truncated_after_damage(struct run *r)
+{
+    int kept = 0;
+
+    start_and_fill(r, 150);
+    while (r->w.base[kept + 1] < r->w.log->segments[1]->base)
+        kept++;
+    CHECK_OK(log_release_files(r->w.log));
+    CHECK_OK(sim_file_flip(r->sim, 1, FIRST_SEGMENT ".txnindex", 9, 1)); /* the first entry's producer id */
+    CHECK_OK(log_truncate(r->w.log, r->w.base[kept]));
+    world_adopt_end(&r->w);
+    world_verify(&r->w);
+    CHECK_EQ(r->w.reindexed, 0);
+    CHECK_OK(world_stop(&r->w));
+}
+
+/* A truncation that ends in a segment with a corrupt .txnindex rebuilds that file, and keeps all aborted transactions before the new end. */
+TEST(aborted, corrupt_index_is_rebuilt_by_a_truncation)
+{
+    run(truncated_after_damage);
+}
+
 static void start_for_a_serving_loop(struct run *r)
 {
     r->w.never_wait = true;

@@ -127,12 +127,17 @@ TEST(api_topics, disabled_deletion_is_refused)
     struct node_world *w = node_world_new(5, 1, sets, 1);
 
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
-    for (int version = 1; version <= 5; version++) {
+    for (int version = 1; version <= 6; version++) {
         struct DeleteTopicsRequest *in = node_in(w, 0, API_DeleteTopics);
-        struct slice name = SLICE("t");
+        struct DeleteTopicsRequest_DeleteTopicState topic = {.name = SLICE("t")};
         struct DeleteTopicsResponse *out;
-        in->topic_names.v = &name;
-        in->topic_names.n = 1;
+        if (version < 6) {
+            in->topic_names.v = &topic.name;
+            in->topic_names.n = 1;
+        } else {
+            in->topics.v = &topic;
+            in->topics.n = 1;
+        }
         in->timeout_ms = 1000;
         out = node_request(w, 0, version, in);
         CHECK_EQ(out->responses.n, 1);

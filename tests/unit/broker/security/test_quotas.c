@@ -3,6 +3,7 @@
 #include "metadata/quota.h"
 #include "proto/schema/AlterClientQuotas.h"
 #include "proto/schema/CreateTopics.h"
+#include "proto/schema/DeleteTopics.h"
 #include "proto/schema/Fetch.h"
 #include "proto/schema/ShareFetch.h"
 #include "proto/schema/WriteTxnMarkers.h"
@@ -159,6 +160,25 @@ TEST(quotas, controller_mutations_are_refused_for_a_while)
     CHECK(out->throttle_time_ms > 0);
     out = create(w, 2, "b"); /* handled when that time is over */
     CHECK_EQ(out->topics.v[0].error_code, 0);
+    node_world_drop(w);
+}
+
+/* A topic stays if its deletion is refused because the client has exceeded controller_mutation_rate. */
+TEST(quotas, a_throttled_deletion_deletes_nothing)
+{
+    struct node_world *w = node_world_new(1, 1, (const char *[]){"controller.quota.window.num=2"}, 1);
+    struct DeleteTopicsRequest *in = node_in(w, 2, API_DeleteTopics);
+    const struct DeleteTopicsResponse *out;
+    struct slice name = SLICE("a");
+
+    quota_set(w, "greedy", QUOTA_MUTATIONS, 1);
+    w->wires[1].client_id = w->wires[2].client_id = "greedy";
+    CHECK_EQ(create(w, 1, "a")->topics.v[0].error_code, 0);
+    *in = (struct DeleteTopicsRequest){.topic_names = {&name, 1}, .timeout_ms = 1000};
+    out = node_request(w, 2, 5, in);
+    CHECK_EQ(out->responses.n, 1);
+    CHECK_EQ(out->responses.v[0].error_code, err_wire(E_THROTTLING_QUOTA_EXCEEDED));
+    CHECK_EQ(node_offset(w, "a", 0, -1), 0);
     node_world_drop(w);
 }
 

@@ -5,6 +5,7 @@
 #include "proto/batch.h"
 #include "proto/bigend.h"
 #include "proto/schema/DeleteRecords.h"
+#include "proto/schema/DeleteTopics.h"
 #include "proto/schema/UpdateFeatures.h"
 #include "tests/sim/bucket/s3_server.h"
 #include "tests/unit/broker/support/replicated_topic.h"
@@ -86,7 +87,7 @@ static const struct bucket_health *health(const struct world *w)
     return w->nodes.v[0]->node->bucket_health;
 }
 
-static enum err delete_before(struct world *w, int64_t offset)
+static enum err delete_within(struct world *w, int64_t offset, int32_t timeout_ms)
 {
     struct DeleteRecordsRequest *in = wire_in(&w->nodes.requests[0], API_DeleteRecords);
     struct DeleteRecordsRequest_DeleteRecordsPartition part = {.offset = offset};
@@ -95,9 +96,14 @@ static enum err delete_before(struct world *w, int64_t offset)
 
     in->topics.v = &topic;
     in->topics.n = 1;
-    in->timeout_ms = 1500;
+    in->timeout_ms = timeout_ms;
     out = three_nodes_request(&w->nodes, 0, in);
     return err_of_wire(out->topics.v->partitions.v->error_code);
+}
+
+static enum err delete_before(struct world *w, int64_t offset)
+{
+    return delete_within(w, offset, 1500);
 }
 
 /* Closed segments are uploaded, and after that a partition costs no request and no metadata. */
@@ -179,6 +185,46 @@ TEST(uploader, a_deletion_needs_no_bucket)
     three_nodes_run(&w.nodes, RETRIES_MS);
     CHECK_EQ(tier(&w, 0)->start, 4 * PER_SEGMENT + 3);
     CHECK_EQ(tier(&w, 0)->end, 6 * PER_SEGMENT);
+    end(&w);
+}
+
+/* A broker pauses after it has sent a new start to the controller. It drops a start that waits meanwhile if the topic is deleted, so the
+ * start reaches no new topic of the same name. */
+TEST(uploader, a_waiting_start_ends_with_its_topic)
+{
+    struct DeleteTopicsRequest_DeleteTopicState topic = {.name = SLICE("t")};
+    struct DeleteTopicsRequest *in;
+    struct world w;
+
+    begin_with_four_runs(&w);
+    CHECK_OK(delete_before(&w, 1));
+    CHECK_EQ(delete_within(&w, 7, 0), E_REQUEST_TIMED_OUT);
+    in = wire_in(&w.nodes.requests[0], API_DeleteTopics);
+    *in = (struct DeleteTopicsRequest){.topics = {&topic, 1}, .timeout_ms = 1000};
+    CHECK_EQ(
+        ((const struct DeleteTopicsResponse *)three_nodes_request(&w.nodes, 0, in))->responses.v->error_code,
+        0);
+    w.topic = three_nodes_topic(&w.nodes, 1, 3, "internal.segment.bytes", "1000");
+    set(&w, SETTING_TIERED, "true");
+    produce(&w, 0, 5);
+    CHECK_EQ(tier(&w, 0)->start, 0);
+    CHECK_OK(delete_before(&w, 3));
+    CHECK_EQ(tier(&w, 0)->start, 3);
+    end(&w);
+}
+
+/* A broker can shut down while no controller commits its new start, and leaks no memory. */
+TEST(uploader, a_waiting_start_delays_no_shutdown)
+{
+    struct world w;
+
+    begin(&w, 1, 1, NULL);
+    set(&w, SETTING_TIERED, "true");
+    produce(&w, 0, 2);
+    three_nodes_stop(&w.nodes, 1);
+    three_nodes_stop(&w.nodes, 2);
+    CHECK_EQ(delete_before(&w, 7), E_REQUEST_TIMED_OUT);
+    three_nodes_stop(&w.nodes, 0);
     end(&w);
 }
 

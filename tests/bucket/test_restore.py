@@ -319,6 +319,38 @@ def test_a_restore_opens_no_topic_that_another_tool_still_fills(start_cluster, b
     assert numbers(new, "deleted") == [0, 1, 2]
 
 
+def test_a_restore_checks_a_topic_again_that_was_replaced(tmp_path, start_cluster, bucket):
+    """The restore has completed the topic t, and waits for the leader of another topic. Meanwhile t is deleted, and a second tool creates
+    it again. All records of t have expired, so t is complete as soon as its log starts at offset 3."""
+    def create(name):
+        topic = dict(Name=name, NumPartitions=1, ReplicationFactor=1)
+        created = call(running[0], "RestoreMetadata", Point=point.encode(), Stage=2, Action=1, Topics=[topic])
+        return new.node(created["Topics"][0]["Leaders"][0])
+
+    old, new = start_cluster(*QUICK, *ALONE, nodes=1), start_cluster(*QUICK)
+    for topic in ("t", "leaderless"):
+        clients.create_topic(old, topic)
+    write(old, "t", range(3))
+    (tmp_path / "start.json").write_text(json.dumps({"partitions": [{"topic": "t", "partition": 0, "offset": 3}], "version": 1}))
+    old.weir("delete-records", "--offset-json-file", tmp_path / "start.json")
+    await_point(bucket, old)
+    point = sorted(name for name in bucket.objects() if name.startswith(f"{old.id}/points/"))[-2]
+    running = list(new.nodes)
+    stopped = create(b"leaderless")
+    stopped.stop()
+    running.remove(stopped)
+    leader = create(b"t")
+    tool = subprocess.Popen([WEIR, "restore", "--yes", "-b", running[0].bootstrap], stdout=subprocess.DEVNULL)
+    at_end(tool.kill)
+    until("t is complete", (leader.data / "t-0" / f"{3:020}.log").exists)
+    running[0].weir("topics --delete --topic t")
+    create(b"t")
+    stopped.start()
+    assert tool.wait(LIMIT) == 0
+    write(new, "t", [3])
+    assert [record[0] for record in read(new, "t")] == [3]
+
+
 def test_a_restore_does_no_harm_by_surprise(start_cluster, bucket):
     """It names a consumer that has started too early, records that would expire, and an ACL that would lock out the nodes."""
     old = start_cluster(*QUICK, *ALONE, *ACLS, "log.retention.check.interval.ms=3600000", nodes=1)

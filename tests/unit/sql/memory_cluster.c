@@ -358,7 +358,7 @@ static enum sql_read read_cursor(struct sql_reader *r, struct cursor *cursor, st
                                  struct sql_error *e)
 {
     struct sql_range *range = &cursor->range;
-    const struct memory_partition *p = &r->topic->partitions.v[range->partition];
+    struct memory_partition *p = &r->topic->partitions.v[range->partition];
     int i = find_index(p, range->start);
 
     if (range->start >= range->end)
@@ -377,6 +377,11 @@ static enum sql_read read_cursor(struct sql_reader *r, struct cursor *cursor, st
     if (i < p->n && is_stable(r->cluster->root, &p->v[i])) {
         *out = p->v[i].record;
         range->start++;
+        return SQL_READ_RECORD;
+    }
+    if (i == p->n && p->repeats_last) {
+        p->repeats_last = false;
+        *out = p->v[i - 1].record;
         return SQL_READ_RECORD;
     }
     if (range->end != SQL_NO_END || cursor->caught_up_at == range->start)

@@ -232,6 +232,22 @@ TEST(sql_persistent, second_process_fences_an_idle_one)
     world_drop(w);
 }
 
+static void repeat_last_order(struct world *w)
+{
+    topic(w, "orders")->partitions.v[1].repeats_last = true;
+}
+
+/* A record that a broker sends twice moves no position. The query still commits its result, and leaves no transaction open. */
+TEST(sql_persistent, result_without_a_change_of_state_is_committed)
+{
+    struct world *w = world_new(1, 2);
+
+    w->event = repeat_last_order;
+    CHECK_STR(run(w, BIG), "");
+    CHECK_STR(run(w, "SELECT id FROM big"), "1; 1");
+    world_drop(w);
+}
+
 /* A query that is far behind says so. */
 TEST(sql_persistent, lag_is_reported)
 {

@@ -1,5 +1,6 @@
 /* Tests what a log keeps of the records that it has offloaded. */
 #include "log/follow.h"
+#include "log/log_internal.h"
 #include "log/past.h"
 #include "log/producers/snapshot_files.h"
 #include "tests/unit/log/fault_sweep.h"
@@ -230,6 +231,29 @@ static void lose_snapshot(struct past_run *r, struct log_world *w)
 TEST(log_past, lost_snapshot_leaves_the_past_missing)
 {
     with_log(lose_snapshot);
+}
+
+static void adopt_after_damage(struct past_run *r, struct log_world *w)
+{
+    const struct segment *s = log_segment_at(w->log, r->tiered.end);
+    char path[100];
+
+    CHECK(s->base < r->tiered.end);
+    snprintf(path, sizeof(path), WORLD_DIR "/" WORLD_LOG "/%020lld.txnindex", (long long)s->base);
+    CHECK_OK(log_release_files(w->log));
+    CHECK_OK(sim_file_flip(sim_of(w->io), 1, path, 9, 1)); /* the first entry's producer id */
+    CHECK_OK(adopt(w->log, &r->tiered));
+    check_state(w->log, &r->last);
+    for (int i = TIERED; i < BATCHES; i++)
+        world_verify_aborted(w, i, 1000);
+    CHECK_EQ(w->reindexed, 0);
+}
+
+/* A log takes its past from the bucket while the segment at the tiered end has a corrupt .txnindex. The log rebuilds that file, and aborted
+ * transactions stay aborted. */
+TEST(log_past, adoption_rebuilds_a_corrupt_txnindex)
+{
+    with_log(adopt_after_damage);
 }
 
 static void delete_offloaded(struct past_run *r, struct log_world *w)

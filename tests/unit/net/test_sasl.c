@@ -256,6 +256,22 @@ TEST(sasl, an_unknown_user_is_refused_with_a_valid_proof)
     exchange_drop(x);
 }
 
+/* A proof counts only if it repeats the nonce of this exchange, even if the client knows the password. */
+TEST(sasl, a_proof_needs_the_nonce_of_the_server)
+{
+    struct exchange *x = exchange_new();
+    struct scram client = {.arena = &x->arena, .digest = DIGEST_SHA256}, server = client;
+    const uint8_t random[SCRAM_NONCE] = {7};
+    struct slice user, proof, signature;
+
+    CHECK_OK(scram_parse_client_first(&server, scram_begin(&client, SLICE("alice"), random), &user));
+    CHECK_OK(scram_prove(&client, scram_challenge(&server, &x->credential, random), SLICE("secret"), &proof));
+    CHECK_OK(scram_verify(&server, proof, &signature));
+    server.nonce = SLICE("another");
+    CHECK_EQ(scram_verify(&server, proof, &signature), E_SASL_AUTHENTICATION_FAILED);
+    exchange_drop(x);
+}
+
 /* Before a client has authenticated, it may only send ApiVersions and log in. */
 TEST(sasl, nothing_is_served_before_the_login)
 {

@@ -277,7 +277,7 @@ def test_the_command_lists_the_same_through_a_server(broker, tmp_path):
         CREATE STREAM sales (shop STRING KEY, total INT, trace BYTES HEADER('trace')) WITH (kafka_topic='orders', value_format='JSON');
         CREATE TABLE hourly AS SELECT shop, SUM(total) AS total FROM sales WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY shop;""")
     until("it has read all", lambda: query(broker, "SHOW QUERIES EXTENDED", "--server", server.url)[0]["read"] == 3)
-    sql = f"""SET 'cache.max.bytes.buffering' = '0'; DEFINE x = 'y'; SHOW PROPERTIES; SHOW VARIABLES; SHOW TYPES; SHOW TOPICS;
+    sql = """SET 'cache.max.bytes.buffering' = '0'; DEFINE x = 'y'; SHOW PROPERTIES; SHOW VARIABLES; SHOW TYPES; SHOW TOPICS;
         SHOW FUNCTIONS; DESCRIBE FUNCTION abs; SHOW STREAMS; SHOW TABLES; SHOW STREAMS EXTENDED; SHOW TABLES EXTENDED; DESCRIBE sales;
         DESCRIBE hourly EXTENDED; SHOW QUERIES; SHOW QUERIES EXTENDED; EXPLAIN SELECT total FROM sales; DROP TYPE IF EXISTS nothing;
         SELECT * FROM hourly EMIT CHANGES LIMIT 0;

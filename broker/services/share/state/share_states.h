@@ -27,8 +27,8 @@ enum { SHARE_PRUNE_INTERVAL_MS = 60000 };
 
 struct share_states_config {
     int32_t updates_per_snapshot; /* share.coordinator.snapshot.update.records.per.snapshot */
-    size_t memory_max;            /* for the heap of share_states_new(), as base/fairness/growth.h says; 0: no limit */
-    struct accounts *accounts;    /* of the owners (step/owner.h) */
+    size_t memory_max; /* for the heap of share_states_new(), as base/fairness/growth.h says; 0: no limit */
+    struct accounts *accounts; /* of the owners (step/owner.h) */
 };
 
 enum share_states_task {

@@ -71,10 +71,20 @@ def check_licences(directory):
     assert "As a special exception" in (directory / "licenses/libraft").read_text()
 
 
+def dependencies(package):
+    return [need.split()[0] for need in run("dpkg-deb", "-f", package, "Depends").stdout.split(",")]
+
+
+def dropped_dependencies(old, new):
+    """Downloads the packages on which `old` depends, and `new` doesn't."""
+    names = sorted(set(dependencies(old)) - set(dependencies(new)))
+    return list(cached("dropped-dependencies", names, lambda directory: names and run("apt-get", "download", *names, cwd=directory)).iterdir())
+
+
 def system_for(package):
     """A root file system with this computer's Debian release, systemd, and the package's dependencies."""
     release = platform.freedesktop_os_release()["VERSION_CODENAME"]
-    needs = [need.split()[0] for need in run("dpkg-deb", "-f", package, "Depends").stdout.split(",")]
+    needs = dependencies(package)
     return cached("debian-with-systemd", [release, needs], lambda directory: bootstrap(directory, release, "minbase", SYSTEMD + needs))
 
 
@@ -120,4 +130,4 @@ def debian13():
 
 if __name__ == "__main__":  # `make deploy-build`
     system_for(package_in(ROOT))
-    old_package()
+    dropped_dependencies(old_package(), package_in(ROOT))

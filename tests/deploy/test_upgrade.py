@@ -23,6 +23,12 @@ def old_package():
 
 
 @pytest.fixture
+def old_libraries(old_package, package):
+    """The packages that only the last release needs. The machines can't download them."""
+    return debian.dropped_dependencies(old_package, package)
+
+
+@pytest.fixture
 def next_package():
     """The present sources with a higher level of the feature weir.version."""
     def build(directory):
@@ -122,8 +128,10 @@ class BusyCluster:
             member.end()
 
 
-def test_last_release_is_upgraded_and_can_be_brought_back(old_package, machines, package):
+def test_last_release_is_upgraded_and_can_be_brought_back(old_package, old_libraries, machines, package):
     """The cluster uses the new features before it goes back. After a second upgrade it still has their data, and raises the new levels."""
+    for library in old_libraries:
+        machines.install(library)
     cluster = BusyCluster(machines, old_package)
     new_features.configure(machines)
     cluster.change_to(package)

@@ -142,21 +142,22 @@ static void start_test(struct runner *r, const struct test_row *t, int i)
     }
 }
 
-/* unit [-l] [-j] [-q] [-t] [PATTERN]: runs the tests whose group/name contains the pattern. -l only lists them, -j runs one test on each
- * core, -q leaves out the long tests, and -t prints the processor time of each test.
+/* unit [-l] [-j] [-q | -s] [-t] [PATTERN]: runs the tests whose group/name contains the pattern. -l only lists them, -j runs one test on each
+ * core, -q leaves out the long tests, -s leaves out all others, and -t prints the processor time of each test.
  * Exits with 1 if a test failed, and with 5 if none matches. */
 int main(int argc, char **argv)
 {
     struct runner r = {.max_running = 1};
-    bool list = false, quick = false, matched = false;
+    bool list = false, quick = false, slow = false, matched = false;
     int left_out = 0;
     const char *pattern;
 
-    for (int flag; (flag = getopt(argc, argv, "ljqt")) != -1;) {
+    for (int flag; (flag = getopt(argc, argv, "ljqst")) != -1;) {
         if (flag == '?')
             return EXIT_USAGE;
         list |= flag == 'l';
         quick |= flag == 'q';
+        slow |= flag == 's';
         r.shows_times |= flag == 't';
         if (flag == 'j')
             r.max_running = (int)MIN(sysconf(_SC_NPROCESSORS_ONLN), JOBS_MAX);
@@ -166,6 +167,8 @@ int main(int argc, char **argv)
         char name[256];
         snprintf(name, sizeof(name), "%s/%s", t->group, t->name);
         if (!strstr(name, pattern) || (strcmp(t->group, "root") == 0 && strncmp(pattern, "root/", 5) != 0))
+            continue;
+        if (slow && !t->is_long)
             continue;
         matched = true;
         if (quick && t->is_long)

@@ -36,7 +36,7 @@ ROUND_TRIP = "tests/migration/test_round_trip.py"
 REAL, MEANWHILE, ALONE = "real", "meanwhile", "alone"
 # minutes: about how long the part takes if it has two cores to itself. build: targets of make. tests: arguments of pytest.
 Part = collections.namedtuple("Part", "queue minutes variant build jobs tests")
-OTHER_PARTS = [f"--ignore=tests/{folder}" for folder in "sim fuzz applications deploy model toolchain kubernetes".split()]
+OTHER_PARTS = [f"--ignore=tests/{folder}" for folder in "unit sim fuzz applications deploy model toolchain kubernetes".split()]
 # In each queue, the parts that have found the most bugs come first. A mend outdates all results, so a failure should come early.
 PARTS = {
     "faults": Part(REAL, 32, "opt", ["integration-build"], 0, [RANDOM_FAULTS, "-m", "soak"]),
@@ -55,6 +55,7 @@ PARTS = {
 
     "seeds": Part(MEANWHILE, 50, "opt", ["test-build"], 2, ["tests/sim/test_scenarios.py", "-m", "not soak"]),
     "canaries": Part(MEANWHILE, 25, "opt", ["test-build"], 2, ["tests/sim", "-m", "soak"]),
+    "long_unit": Part(MEANWHILE, 5, "asan", ["asan-build"], 2, ["tests/unit"]),
     "analyzer": Part(MEANWHILE, 5, "opt", ["requirements"], 2, ["tests/toolchain/test_analyzer.py"]),
     "arm64": Part(MEANWHILE, 30, "opt", ["requirements"], 2, ["tests/toolchain/test_arm64.py"]),  # this part and the next build for themselves
     "clang": Part(MEANWHILE, 5, "opt", ["requirements"], 0, ["tests/toolchain/test_clang.py"]),

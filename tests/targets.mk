@@ -19,7 +19,7 @@ CORES := $(shell nproc)
 JOBS ?= $(shell expr $(CORES) + 3)
 INTEGRATION_TESTS := tests $(addprefix --ignore=tests/,sim tidy deploy)
 
-test: ## unit tests, simulation, and a real cluster with real clients and kills; six minutes
+test: ## unit tests, simulation, and a real cluster with real clients and kills; four minutes after `make`
 	@$(INSTALL) $(BUILD_PACKAGES) $(TEST_PACKAGES)
 	@$(call programs,$(V),unit unit_uv sim)
 	$(B)/unit -j -q
@@ -33,15 +33,15 @@ soak: packages ## what is too long for .ci/run; continues where it stopped (MINU
 
 # It reports even if a test has failed. tests/coverage/counters.c explains the folders of counters, and WRITE_COVERAGE.
 MEASURED := weir weir-console unit unit_uv sim wire_gen schema_probe sql_probe
-coverage: ## which lines the tests of `make test` run, for each folder (ONLY=word: these integration tests in place of the basic ones)
+coverage: ## which lines the tests of `make test` run, for each folder (LONG=yes; ONLY=word: these integration tests in place of the basic ones)
 	@$(INSTALL) $(BUILD_PACKAGES) $(TEST_PACKAGES)
 	@$(call programs,coverage,$(MEASURED))
 	@find build/coverage -name '*.gcda' -delete
 	@for name in $(MEASURED); do rm -rf build/coverage/$$name.counters; mkdir build/coverage/$$name.counters; done
 	@failed=0; \
-	build/coverage/unit -j || failed=1; \
+	build/coverage/unit -j $(QUICK) || failed=1; \
 	build/coverage/unit_uv || failed=1; \
-	build/coverage/sim $(or $(SEEDS),3) || failed=1; \
+	build/coverage/sim $(or $(SEEDS),2) || failed=1; \
 	V=coverage $(call pytest,$(JOBS),$(if $(ONLY),not quiet,basic) and not soak) $(INTEGRATION_TESTS) || failed=1; \
 	for name in $(MEASURED); do WRITE_COVERAGE=1 build/coverage/$$name || failed=1; done; \
 	python3 tests/coverage/report.py build/coverage && exit $$failed
@@ -64,6 +64,9 @@ else
 	build/asan/unit -j $(QUICK)
 	build/asan/unit_uv
 endif
+
+long-unit: test-build ## the unit tests that `make test` leaves out, without sanitizers
+	$(B)/unit -j -s
 
 sim: packages test-build ## simulated clusters: SEEDS=30 of each scenario, from FIRST=n (ONLY=scenario)
 	$(call pytest,$(CORES),not soak and not asan) tests/sim
@@ -122,20 +125,22 @@ NEEDS.proto := base proto $(GEN)/proto $(SIM_IO) tests/wire
 NEEDS.schema := base proto schema $(GEN)/file_descriptor.pb-c.c $(SIM_IO)
 NEEDS.metadata := $(NEEDS.proto) metadata
 NEEDS.log := base proto log $(GEN)/proto $(SIM_IO) metadata/batches.c broker/data/replica/repair/repair_rules.c
-NEEDS.sql := $(NEEDS.metadata) $(NEEDS.schema) sql $(GEN)/grammar.c tools/console tools/cli
-ifdef ONLY
+NEEDS.sql := $(NEEDS.metadata) $(NEEDS.schema) sql $(GEN)/grammar.c tools/console/sql_format.c tools/cli/table.c tools/metadata/point.c
+ifneq ($(filter chosen-unit-tests %/chosen_unit,$(MAKECMDGOALS)),)
 ALL_TEST_FILES := $(filter $(shell find tests/unit tests/unit_uv -name 'test_*.c'),$(UNIT_SRC) $(UNIT_UV_SRC))
 FILES_BY_PATH := $(filter $(addprefix tests/unit/,$(ONLY)/% $(ONLY) $(ONLY).c),$(ALL_TEST_FILES))
 CHOSEN := $(or $(FILES_BY_PATH),$(shell awk -F '[(), ]+' '/^TEST/ && index($$2 "/" $$3, "$(ONLY)") { print FILENAME; nextfile }' $(ALL_TEST_FILES)))
 CHOSEN_PATTERN := $(if $(FILES_BY_PATH),,$(ONLY))
 CHOSEN_FOLDERS := $(sort $(foreach file,$(filter tests/unit/%,$(CHOSEN)),$(word 3,$(subst /, ,$(file)))))
 NEEDED := $(foreach folder,$(CHOSEN_FOLDERS),$(if $(NEEDS.$(folder)),$(NEEDS.$(folder)) tests/unit/$(folder),everything))
-NEEDED_SRC := $(filter $(if $(filter everything,$(NEEDED)),%,$(NEEDED) $(NEEDED:=/%)), \
+NEEDS_ALL := $(filter everything,$(NEEDED))
+NEEDED_SRC := $(filter $(if $(NEEDS_ALL),%,$(NEEDED) $(NEEDED:=/%)), \
 	$(filter-out $(ALL_TEST_FILES),$(UNIT_SRC)) $(SIM_SRC) $(LIB_SRC) $(GEN_SRC))
 # A thin archive, from which the linker takes only what the tests call.
-$(B)/chosen_unit: $(call obj,$(filter tests/unit/%,$(CHOSEN)) tests/check.c $(NEEDED_SRC)) $(if $(filter everything,$(NEEDED)),$(RAFT_OBJ))
+$(B)/chosen_unit: $(call obj,$(filter tests/unit/%,$(CHOSEN)) tests/check.c $(NEEDED_SRC)) $(if $(NEEDS_ALL),$(RAFT_OBJ))
 	@rm -f $@.a && $(AR) rcsT $@.a $(filter-out $(call obj,$(CHOSEN) tests/check.c),$^)
-	@echo "  ld $@"; $(CC) $(ALL_LDFLAGS) $(filter $(call obj,$(CHOSEN) tests/check.c),$^) $@.a -o $@ $(LIBS)
+	@echo "  ld $@"; $(CC) $(ALL_LDFLAGS) $(filter $(call obj,$(CHOSEN) tests/check.c),$^) $@.a -o $@ $(LIBS) $(SQL_LIBS) \
+		$(if $(NEEDS_ALL),$(WRAP_FLAGS))
 chosen-unit-tests: $(if $(CHOSEN_FOLDERS),$(B)/chosen_unit) $(if $(filter tests/unit_uv/%,$(CHOSEN)),$(B)/unit_uv)
 	@$(if $^,,echo 'ONLY=$(ONLY) is no folder or file of tests/unit, and no test has it in its name.' >&2; false)
 	$(if $(filter %/chosen_unit,$^),$(B)/chosen_unit -j $(or $(CHOSEN_PATTERN),$(QUICK)))
@@ -160,5 +165,5 @@ $(B)/fuzz_%: tests/fuzz/fuzz_%.c $(wildcard tests/fuzz/*.h) $(FUZZ_WITH)
 $(B)/canary_%: tests/fuzz/fuzz_%.c $(wildcard tests/fuzz/*.h) $(FUZZ_WITH)
 	$(CC) $(ALL_CFLAGS) -DFUZZ_CANARY $(ALL_LDFLAGS) -fsanitize=fuzzer,address,undefined -fno-sanitize=pointer-overflow $< $(FUZZ_WITH) -o $@ $(LIBS)
 
-.PHONY: test soak coverage unit sim tidy integration asan quiet deploy-test package-test manual-test upgrade-test image-test dist-test \
+.PHONY: test soak coverage unit long-unit sim tidy integration asan quiet deploy-test package-test manual-test upgrade-test image-test dist-test \
 	packages fmt test-build integration-build asan-build deploy-build tsan-build fuzz-build

@@ -1,7 +1,11 @@
 """The repository keeps each rule of rules.py."""
+import collections
+import re
+
 import pytest
 
 from harness import BUILD, ROOT
+from harness.process import run
 from tidy import rules
 
 
@@ -28,3 +32,23 @@ def test_objects(rule):
     objects = rules.product_objects(ROOT, BUILD / "opt")
     assert len(objects) > 50, "build first"
     fail_for(rule(objects))
+
+
+def test_no_two_files_define_the_same_name():
+    """From a library, the linker takes the first definition of a name that it finds, and reports no second one."""
+    rows = [line.split() for line in run("nm", "--extern-only", "--defined-only", BUILD / "opt/libweir.a").stdout.splitlines()]
+    counts = collections.Counter(row[2] for row in rows if len(row) == 3)
+    assert len(counts) > 1000 and [name for name, count in counts.items() if count > 1] == []
+
+
+@pytest.mark.parametrize("header, most", [("config/config.def", 5), ("proto/all_messages.h", 30)])
+def test_few_files_include_a_table_that_often_changes(header, most):
+    """Otherwise a word in a setting's description, or a new field of any message, would recompile hundreds of files."""
+    assert 0 < sum(header in path.read_text() for path in (BUILD / "opt").rglob("*.d")) <= most
+
+
+@pytest.mark.parametrize("folder", re.findall(r"(?m)^NEEDS\.(\w+)", (ROOT / "tests/targets.mk").read_text()))
+@pytest.mark.xdist_group("chosen_unit")
+def test_a_folder_of_unit_tests_links_with_what_it_is_said_to_need(folder):
+    """`make unit ONLY=log` compiles only the code that NEEDS.log of tests/targets.mk names."""
+    run("make", f"ONLY={folder}", "build/opt/chosen_unit", cwd=ROOT, timeout=None)

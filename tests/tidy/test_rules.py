@@ -39,7 +39,7 @@ CASES = [
         ("net/a.c", "broker/node/a.h"), ("net/a.c", "config/a.h"), ("net/a.c", "net/http/a.h"), ("cluster/a.c", "net/a.h"),
         ("broker/api/a.c", "tests/a.h"), ("broker/request/a.c", "broker/api/a.h"), ("broker/control/voters/a.c", "broker/data/storage/a.h"),
         ("broker/data/storage/a.c", "broker/data/replica/a.h"), ("tools/client/a.c", "tools/admin/a.h"),
-        ("sql/syntax/a.c", "sql/engine.h")]),
+        ("sql/syntax/a.c", "sql/engine.h"), ("sql/server/a.c", "tools/cli/a.h"), ("sql/a.c", "broker/node/a.h"), ("broker/api/a.c", "sql/a.h")]),
     *((rules.check_order, including(path, header), []) for path, header in [
         ("broker/api/a.c", "proto/schema/Produce.h"), ("broker/api/a.c", "broker/api/b.h"), ("broker/server/a.c", "broker/control/voters/a.h"),
         ("tools/a.c", "tools/lab/a.h"), ("tests/a.c", "broker/api/a.h"), ("base/a.c", "sys/stat.h")]),
@@ -48,6 +48,9 @@ CASES = [
     (rules.check_walls, including("tools/health/a.c", "broker/server/a.h"), ["only the commands that set up a node"]),
     (rules.check_walls, including("tools/node/a.c", "broker/node/a.h"), ["only broker/server"]),
     (rules.check_walls, including("tools/node/a.c", "broker/server/a.h"), []),
+    (rules.check_walls, including("sql/once/a.c", "log/a.h"), ["SQL is a client"]),
+    (rules.check_walls, including("base/text/a.c", "base/io.h"), ["is pure"]),
+    (rules.check_walls, including("base/containers/a.c", "base/fairness/a.h"), ["is pure"]),
     (rules.check_walls, including("net/a.c", "log/log.h"), ["know no log"]),
     (rules.check_walls, including("cluster/a.c", "base/io.h"), ["is pure"]),
     (rules.check_node_calls, {"broker/api/a.c": "client_new(&o, &c);\nliveness_client_new(n);\n", "broker/peer/a.c": "client_new(&o, &c);\n",

@@ -1,0 +1,17 @@
+"""CI runs the long unit tests without sanitizers. `make soak` runs them with sanitizers, which find a leak after an injected fault."""
+import pytest
+
+from harness import BIN, ROOT
+from harness.process import run
+
+SLICES = 8  # `make soak` can continue after each
+
+pytestmark = [pytest.mark.soak, pytest.mark.timeout(3600)]
+
+
+@pytest.mark.parametrize("first", range(SLICES))
+def test_long_unit_tests_pass(first):
+    names = run(BIN / "unit", "-l", "-s").stdout.split()[first::SLICES]
+    assert names
+    for name in names:
+        run(BIN / "unit", "-s", name, cwd=ROOT, timeout=None)

@@ -2,7 +2,7 @@
  * TEST(group, name) { … } registers itself. Each test runs in a process of its own: a crash, a leak or a hang fails that test and no
  * other. A failed CHECK() prints what it saw and ends the test.
  * TEST_EACH(group, name, rows) runs the body once for each row of a static array; `row` points to the row.
- * TEST_LONG and TEST_LONG_EACH are for tests that compute for more than a second. `make test` leaves those out, and .ci/run runs them.
+ * TEST_LONG and TEST_LONG_EACH are for tests that compute for a second or more. `make test` leaves those out, and .ci/run runs them.
  * No test skips itself. The group `root` needs root, and runs only with a pattern that begins with "root/". */
 #pragma once
 #include <stdbool.h>

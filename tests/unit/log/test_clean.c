@@ -353,7 +353,7 @@ static void random_operations(struct loop *loop, void *arg)
 
 static const uint64_t seeds[] = {11, 12, 13, 14, 15, 16, 17, 18};
 /* After random appends, compactions and restarts, with random codecs and map sizes, the log matches a model that keeps every record. */
-TEST_EACH(clean, random_operations_match_the_model, seeds)
+TEST_LONG_EACH(clean, random_operations_match_the_model, seeds)
 {
     struct clean_world w;
     in_sim(*row, random_operations, &w);

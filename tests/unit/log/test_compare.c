@@ -89,7 +89,7 @@ static void compact_in_turns(struct loop *loop, void *arg)
 }
 
 /* Replicas are equal however each was compacted, but a log may lack batches only where it can have been. */
-TEST(log_compare, compaction_makes_no_difference)
+TEST_LONG(log_compare, compaction_makes_no_difference)
 {
     for (uint64_t seed = 1; seed <= SEEDS; seed++)
         run_in_world(seed, compact_in_turns);
@@ -185,7 +185,7 @@ static void add_record(struct live_keys *k, int offset, bool is_own)
 }
 
 /* A lost value is found, and so is a lost tombstone that the other log has removed, also if the keys don't fit into memory. */
-TEST(log_compare, a_lost_record_counts_unless_it_was_outdated)
+TEST_LONG(log_compare, a_lost_record_counts_unless_it_was_outdated)
 {
     struct heap *heap = heap_new(false);
 

@@ -586,7 +586,7 @@ static void index_path(const struct run *r, int batch, const char *end, char pat
 }
 
 /* A flipped bit in an index never causes a wrong result: lookups by offset and time stay correct, and retention deletes nothing early. */
-TEST_EACH(damage, flipped_index_bit_causes_no_wrong_result, indexes)
+TEST_LONG_EACH(damage, flipped_index_bit_causes_no_wrong_result, indexes)
 {
     struct run *r = run_new(fill_and_stop);
     uint8_t bytes[INDEX_BYTES];

@@ -63,7 +63,7 @@ static void check_old_or_new(struct sweep *w)
 static const enum sim_fault faults[] = {SIM_CRASH_PROCESS, SIM_CRASH_POWER, SIM_EIO, SIM_FULL};
 /* If a crash or disk error interrupts a write of leader-epoch-checkpoint, the file has either the old or the new entries, and can be
  * written again. After a successful write it has the new ones. */
-TEST_EACH(epochs_file, save_is_atomic, faults)
+TEST_LONG_EACH(epochs_file, save_is_atomic, faults)
 {
     const struct sweep_case c = {.before = save_two, .act = save_three, .after = check_old_or_new};
 

@@ -149,7 +149,7 @@ static void check_convergence(struct pair p)
 }
 
 /* Whatever a replica claims, it ends up with its leader's log. It keeps the records that both have, and sets the others aside. */
-TEST(follow, every_claim_converges)
+TEST_LONG(follow, every_claim_converges)
 {
     check_all_pairs(check_convergence);
 }
@@ -171,7 +171,7 @@ TEST(follow, nothing_is_removed_for_an_unverified_leader)
 }
 
 /* No answer of a faulty leader fails an assertion. */
-TEST(follow, any_answer_gives_a_step)
+TEST_LONG(follow, any_answer_gives_a_step)
 {
     static const int64_t values[] = {INT64_MIN, -1, 0, 1, 2, 3, 4, INT64_MAX};
     static struct model logs[2 * HISTORIES];

@@ -124,13 +124,13 @@ static void crash_everywhere(bool missing, int min_faults)
 }
 
 /* If the power fails at any point during or after the rebuild of missing indexes, they are correct after the next startup. */
-TEST(index_rebuild, missing_indexes_are_rebuilt_despite_power_cuts)
+TEST_LONG(index_rebuild, missing_indexes_are_rebuilt_despite_power_cuts)
 {
     crash_everywhere(true, 20);
 }
 
 /* If the newest segment is damaged after a clean shutdown, the indexes of older segments stay unchanged, whenever the power fails. */
-TEST(index_rebuild, damaged_newest_segment_leaves_older_indexes_unchanged)
+TEST_LONG(index_rebuild, damaged_newest_segment_leaves_older_indexes_unchanged)
 {
     crash_everywhere(false, 10);
 }

@@ -133,13 +133,13 @@ TEST_LONG_EACH(log_model, transactions_survive_random_crashes, seeds)
 }
 
 /* Across random crashes, a batch that an idempotent producer resends is never appended twice. */
-TEST_EACH(log_model, resent_batches_are_deduplicated_across_crashes, seeds)
+TEST_LONG_EACH(log_model, resent_batches_are_deduplicated_across_crashes, seeds)
 {
     run_history(*row, false, true, false);
 }
 
 /* Although a compacted log may have offset gaps, a power cut loses only its last records, never any in the middle. */
-TEST_EACH(log_model, compacted_log_loses_only_its_tail_in_a_crash, seeds)
+TEST_LONG_EACH(log_model, compacted_log_loses_only_its_tail_in_a_crash, seeds)
 {
     run_history(*row, false, false, true);
 }

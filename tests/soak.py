@@ -61,7 +61,7 @@ PARTS = {
     "clang": Part(MEANWHILE, 5, "opt", ["requirements"], 0, ["tests/toolchain/test_clang.py"]),
     "model": Part(MEANWHILE, 5, "opt", ["requirements"], 0, ["tests/model"]),
 
-    "round_trip": Part(ALONE, 45, "opt", ["integration-build"], 0, [ROUND_TRIP, "-m", "soak"]),
+    "round_trip": Part(ALONE, 50, "opt", ["integration-build"], 0, [ROUND_TRIP, "-m", "soak"]),
     "sweep": Part(ALONE, 20, "opt", ["integration-build"], 0, ["tests", "-m", "soak and quiet", "--ignore=tests/migration"]),
 }
 ONE_AT_A_TIME = threading.Lock()  # for make and for soak.md, which the queues share

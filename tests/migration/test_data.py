@@ -18,7 +18,7 @@ from harness.wait import LIMIT, until
 from migration.production import KAFKA_COMPLAINTS, MECHANISM, jaas, say
 from real import messages
 
-pytestmark = [pytest.mark.kafka, pytest.mark.soak, pytest.mark.no_sanitizer, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.kafka, pytest.mark.no_sanitizer, pytest.mark.timeout(900)]
 SETTINGS = [*kafka.SINGLE_NODE, "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "auto.create.topics.enable=false",
             "log.cleaner.dedupe.buffer.size=2000000", "log.cleaner.backoff.ms=200", "broker.heartbeat.interval.ms=500",
             "broker.session.timeout.ms=5000", "replica.fetch.backoff.ms=100"]
@@ -155,7 +155,7 @@ class Pair:
             assert not [line for line in lines if FALSE_ALARMS.search(line) or KAFKA_COMPLAINTS.search(line)]
 
 
-@pytest.mark.parametrize("version", [*kafka.OLDER_VERSIONS, kafka.VERSION])
+@pytest.mark.parametrize("version", [*(pytest.param(older, marks=pytest.mark.soak) for older in kafka.OLDER_VERSIONS), kafka.VERSION])
 def test_each_program_starts_on_what_the_other_has_left(tmp_path, version):
     """After a kill or a stop no record is lost, and neither program takes anything for damage. The follower has fallen behind the leader's
     log start offset each time."""
@@ -178,6 +178,7 @@ def test_each_program_starts_on_what_the_other_has_left(tmp_path, version):
     pair.check_quiet()
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("version", ["3.9.1", kafka.VERSION])
 def test_kafka_keeps_a_new_topic_that_has_the_name_of_a_deleted_one(tmp_path, version):
     """weir is killed before its first regular checkpoint. Its unsynced indexes and snapshots are as a power cut may leave them."""
@@ -203,6 +204,7 @@ def test_kafka_keeps_a_new_topic_that_has_the_name_of_a_deleted_one(tmp_path, ve
     pair.check()
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("version", ["3.9.1", kafka.VERSION])
 def test_a_damaged_replica_is_repaired_from_kafka(tmp_path, version):
     """Whether Kafka leads or follows, and also in a compacted topic."""
@@ -222,6 +224,7 @@ def test_a_damaged_replica_is_repaired_from_kafka(tmp_path, version):
     pair.check()
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("version", ["3.9.1", kafka.VERSION])
 def test_replicas_move_between_the_programs(tmp_path, version):
     """Throttled reassignments work in both directions, without fetch sessions too. Each program finishes the other's move between
@@ -267,6 +270,7 @@ def append_as_leader(node, value):
         until(f"broker {node.id} leads", lambda: wire.produce_error(connection.exchange(request))[0] == 0)
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("version, release", [("3.9.1", "3.3"), (kafka.VERSION, "4.4")])
 def test_a_follower_truncates_where_it_differs_from_the_other_program(tmp_path, version, release):
     """At the oldest metadata.version too, where Kafka's followers send no broker epoch."""
@@ -285,6 +289,7 @@ def test_a_follower_truncates_where_it_differs_from_the_other_program(tmp_path, 
         assert all(b"kept" in batch.data for directory in directories for batch in read_replica(directory))
 
 
+@pytest.mark.soak
 def test_a_clean_stop_counts_for_the_other_program(tmp_path):
     """The broker stays an eligible leader replica, so it is elected while the last leader is down."""
     cluster = two_brokers(tmp_path, kafka.VERSION)

@@ -113,7 +113,7 @@ def test_three_combined_nodes(tmp_path, version, voters):
     production.end_and_check()
 
 
-@pytest.mark.quiet  # its seven JVMs would starve the other tests
+@pytest.mark.soak
 def test_short_form(tmp_path):
     """Each step once, with as few starts of Kafka as possible."""
     cluster = SecureCluster(tmp_path, SEPARATE, kafka.VERSION).configure()

@@ -11,7 +11,7 @@ from harness.wait import until
 from migration.production import SecureCluster
 from real.controllers import FREQUENT_SNAPSHOTS, METADATA_LOG, create_topics, snapshots, wait_for_topics, wait_for_voters
 
-pytestmark = [pytest.mark.kafka, pytest.mark.soak, pytest.mark.no_sanitizer, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.kafka, pytest.mark.no_sanitizer, pytest.mark.timeout(900)]
 SETTINGS = ["log.cleaner.dedupe.buffer.size=2000000", "initial.broker.registration.timeout.ms=600000", "quorum.election.ms=1000",
             "controller.quorum.fetch.timeout.ms=6000"]
 HAS_TAKEN_OVER = "has taken over from Kafka"
@@ -45,7 +45,7 @@ def controllers_and_broker(directory, program, voters, observers=0):
     return cluster.start()
 
 
-@pytest.mark.parametrize("version", ["3.9.1", kafka.VERSION])
+@pytest.mark.parametrize("version", [pytest.param("3.9.1", marks=pytest.mark.soak), kafka.VERSION])
 def test_a_single_node_moves_twice_and_needs_the_permission_each_time(tmp_path, version):
     program = kafka.KafkaProgram(version)
     node, = Cluster(tmp_path, [COMBINED], SETTINGS, program).nodes
@@ -87,6 +87,7 @@ def test_a_single_node_moves_twice_and_needs_the_permission_each_time(tmp_path, 
     node.stop()
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("version, voters", [("3.9.1", "fixed"), (kafka.VERSION, "dynamic")])
 def test_two_of_three_voters_take_over_once_kafka_has_stopped_and_the_third_joins_later(tmp_path, version, voters):
     program = kafka.KafkaProgram(version)
@@ -138,6 +139,7 @@ def test_two_of_three_voters_take_over_once_kafka_has_stopped_and_the_third_join
     cluster.stop()
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("version", ["4.3.1", kafka.VERSION])
 def test_a_silent_voter_holds_up_the_takeover_until_it_is_named_and_an_observer_can_replace_it(tmp_path, version):
     cluster = controllers_and_broker(tmp_path, kafka.KafkaProgram(version), "dynamic", observers=1)
@@ -164,6 +166,7 @@ def test_a_silent_voter_holds_up_the_takeover_until_it_is_named_and_an_observer_
     cluster.stop()
 
 
+@pytest.mark.soak
 def test_combined_nodes_take_over_through_the_first_of_two_controller_listeners_with_tls_and_sasl(tmp_path):
     cluster = SecureCluster(tmp_path, [COMBINED] * 3, kafka.VERSION, SETTINGS).configure(dynamic_voters=True)
     for node in cluster.nodes:

@@ -31,8 +31,9 @@ RANDOM_FAULTS = "tests/real/replication/test_random_faults.py"
 MIXED_FAULTS = "tests/migration/test_mixed_faults.py"
 ROUND_TRIP = "tests/migration/test_round_trip.py"
 
-# Tests of real processes wait most of the time, so the parts that only compute run meanwhile, with the lowest priority. The parts that
-# measure processor time, or need all of it, run alone at the end.
+# Tests of real processes wait most of the time, so the parts that only compute run meanwhile, with a low priority. At the
+# lowest priority they would get too little time, and reach their timeouts. The parts that measure processor time, or
+# need all of it, run alone at the end.
 REAL, MEANWHILE, ALONE = "real", "meanwhile", "alone"
 # minutes: about how long the part takes if it has two cores to itself. build: targets of make. tests: arguments of pytest.
 Part = collections.namedtuple("Part", "queue minutes variant build jobs tests")
@@ -71,7 +72,7 @@ def run_part(part, progress, commit, end):
     with ONE_AT_A_TIME:
         if subprocess.call(["make", "--no-print-directory", *part.build]) != 0:
             return
-    priority = ["nice", "-n", "19"] if part.queue == MEANWHILE else []
+    priority = ["nice", "-n", "10"] if part.queue == MEANWHILE else []
     subprocess.call([*priority, sys.executable, "-m", "pytest", "-q", "-n", str(part.jobs), "--dist=loadgroup", f"--progress={progress.path}",
                      f"--commit={commit or ''}", f"--until={end}", *part.tests],
                     env={**os.environ, **AMOUNTS, "V": part.variant, "FIRST": str(FIRST_SEED), "CI": ""}, stdin=subprocess.DEVNULL)

@@ -31,8 +31,9 @@ def test_scenario_catches(canary, tmp_path):
 
 
 @pytest.mark.soak
+@pytest.mark.timeout(0)  # the runner limits each test's time
 @canaries_of("unit")
 def test_unit_test_catches(canary, tmp_path):
     """With a deliberate bug from canaries.def compiled in, the unit test named for that bug fails."""
     unit = build_with_bug(canary, VARIANT, "unit", tmp_path)
-    assert f"FAIL {canary.within}" in run(unit, canary.within, code=1, env=expecting_a_crash()).stdout
+    assert f"FAIL {canary.within}" in run(unit, canary.within, code=1, timeout=None, env=expecting_a_crash()).stdout

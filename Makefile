@@ -125,11 +125,6 @@ $(B)/%.o: %.c | $(GENERATED)
 $(B)/tools/%.o $(B)/sql/%.o $(B)/cluster/%.o: ALL_CFLAGS += -fwrapv
 # The unit tests spend their time in the product and the simulator. Optimizing their own code would take longer than it saves.
 $(B)/tests/unit/%.o $(B)/tests/unit_uv/%.o: ALL_CFLAGS += -O0 -U_FORTIFY_SOURCE
-# With sanitizers, -O1 compiles 60 % longer than -Og. That pays only in the code where the tests spend their time. At -Og, gcc warns of
-# paths that can't be taken; the warnings of the usual build count.
-ifeq ($(V),asan)
-$(call obj,$(filter-out base/% proto/% log/% tests/sim/io/%,$(LIB_SRC) $(CONSOLE_SRC) $(SIM_SRC))): ALL_CFLAGS += -Og -w
-endif
 $(B)/broker/monitor/page.o: $(wildcard broker/monitor/page.*)
 $(B)/net/http/page_css.o: net/http/page.css
 $(B)/tools/ui/files.o: $(wildcard tools/ui/page/*)

@@ -167,7 +167,6 @@ void history_note_outcome(struct bucket_history *h, struct transaction *t, bool 
 
 /* ---- batches ---- */
 
-/* NULL: it is misdirected. */
 static struct sent_record *identify(struct bucket_history *h, const struct reading *r, struct record record)
 {
     struct slice name, value = record.value;
@@ -177,11 +176,9 @@ static struct sent_record *identify(struct bucket_history *h, const struct readi
         (void)record_header_next(&record.headers, &name, &value, &is_bad);
     uint32_t number = item_read(slice_of(value.p, MIN(value.len, ITEM_BYTES))).txn;
 
-    if (number < (uint32_t)h->records.n && h->records.v[number]->log == r->log)
-        return h->records.v[number];
-    DEMAND(h, r->log->name, r->log->has_foreign_bytes && !offset_of(h, r->log, record.offset)->record,
+    DEMAND(h, r->log->name, number < (uint32_t)h->records.n && h->records.v[number]->log == r->log,
            "%s has a record of another partition at %" PRId64, r->source, record.offset);
-    return NULL;
+    return h->records.v[number];
 }
 
 void history_read_batch(struct bucket_history *h, struct reading *r, const struct batch_view *v,
@@ -202,8 +199,6 @@ void history_read_batch(struct bucket_history *h, struct reading *r, const struc
         struct sent_record *sent = identify(h, r, record);
         struct known_offset *at = offset_of(h, r->log, record.offset);
 
-        if (!sent)
-            continue;
         place_record(h, sent, record.offset, r->source);
         if (sent->transaction && (how == VISIBLE || (how == ABORTED && !r->is_restored)))
             history_note_outcome(h, sent->transaction, how == VISIBLE, r->source);

@@ -9,7 +9,6 @@
  *           6. it has each transaction whole or not at all; that of the copier only with its input and its offset
  *           7. each compacted key has the value that it had at the cut's end
  *
- * As in outages/ledger.h, a misdirected batch may stay at offsets that no acknowledgement and no reader has given to a record.
  * RISKY may lose records whenever its leader changes, except those that are tiered.
  * Memory: everything stays until the heap is dropped. */
 #pragma once
@@ -70,7 +69,6 @@ struct known_log {
     int number, topic, index;
     const char *name; /* such as "made-1" */
     bool is_compacted;
-    bool has_foreign_bytes; /* a bad disk has put those of another file into a segment */
     VECTOR(struct known_offset) offsets;
     int64_t deletable_below, deleted_below; /* as requested, and as acknowledged */
     /* From the committed metadata. */

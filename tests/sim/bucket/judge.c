@@ -341,9 +341,6 @@ static void after_fault(struct sim_watcher *w, int node, const char *damage)
     struct bucket_history *h = container_of(w, struct bucket_judge, watcher)->history;
 
     history_tell(h, "", "FAULT on node %d: %s", node, damage ?: "it loses power");
-    if (damage && strstr(damage, ".log") && (strstr(damage, "replaced") || strstr(damage, "misdirected")))
-        for (int i = 0; i < h->logs.n; i++)
-            h->logs.v[i]->has_foreign_bytes |= strstr(damage, h->logs.v[i]->name) != NULL;
 }
 
 void bucket_judge_begin(struct bucket_judge *j)

@@ -1,5 +1,6 @@
 #include "bad_disks.h"
 #include "file_faults.h"
+#include "misdirected.h"
 #include "recipes.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/tally.h"
@@ -19,6 +20,7 @@ struct machine {
     const char *diverged;
     VECTOR(uint64_t)
     misplaced; /* hashes of the headers that faults have made or moved, of batches with valid CRCs */
+    struct misdirected_batches misdirected;
     bool hit_txnindex;
     int64_t last_fault_ns;
     int64_t damaged_until; /* INT64_MAX: the cluster hasn't been whole since its last fault */
@@ -271,7 +273,7 @@ static bool try_fault(struct bad_disks *b, const struct file_fault *f)
 {
     struct machine *m = &b->machines[f->node];
 
-    if (b->view.absent & NODE_BIT(f->node) ||
+    if (b->view.absent & NODE_BIT(f->node) || !misdirected_admit(&m->misdirected, b->heap, f) ||
         !(b->hits_several ? add_hole(b, f) : is_within_rafts_model(b, f)))
         return false;
     sim_damage_begin(b->s, f->node); /* what the node has done so far, it has done with intact disks */
@@ -384,9 +386,7 @@ static bool is_triggered(void *arg)
 /* Only a few of the drawn faults would leave the new batch in place, and change it. */
 static bool change_last_write(struct bad_disks *b)
 {
-    struct file_fault f =
-        new_fault(b, b->trigger.node,
-                  b->kinds & MISDIRECTED_KINDS ? FILE_FAULT_misdirected_batches : FILE_FAULT_flipped_bit);
+    struct file_fault f = new_fault(b, b->trigger.node, FILE_FAULT_flipped_bit);
 
     f.near = b->last_hit;
     f.aims_at_end = true;
@@ -405,6 +405,14 @@ void bad_disks_damage_during_a_change(struct bad_disks *b, int64_t limit_ns)
         return;
     for (uint64_t n = 1 + sim_below(b->s, FAULTS_MAX); n > 0; n--)
         damage_node(b, b->trigger.node, true);
+}
+
+bool bad_disks_has_misdirected_batches(struct bad_disks *b)
+{
+    for (int node = 1; node <= b->view.n; node++)
+        if (misdirected_find(&b->machines[node].misdirected, b->s, &b->scratch, node).n > 0)
+            return true;
+    return false;
 }
 
 void bad_disks_draw_misdirected_batches(struct bad_disks *b)
@@ -488,6 +496,8 @@ static void copy_disks(struct bad_disks *b, int node)
 {
     struct machine *m = &b->machines[node];
 
+    if (bad_disks_has_misdirected_batches(b)) /* they could come back without their manifest */
+        return;
     sim_note(b->s, "node %d: a later FAULT may put its disks back to this moment", node);
     arena_reset(&m->arena);
     m->earlier = stored_files_copy(b->s, &m->arena, node);
@@ -510,7 +520,8 @@ static void copy_if_diverged(struct bad_disks *b, int node, struct slice line)
         char text[sizeof(p->folder) + 32];
         int len = snprintf(text, sizeof(text), " %s: truncating to offset", p->folder + 1);
 
-        if (memmem(line.p, line.len, text, (size_t)len) && sim_below(b->s, 2)) {
+        if (memmem(line.p, line.len, text, (size_t)len) && sim_below(b->s, 2) &&
+            !bad_disks_has_misdirected_batches(b)) {
             copy_disks(b, node);
             m->diverged = replica_files_read(b->s, &m->arena, node, &p->name).dir;
         }

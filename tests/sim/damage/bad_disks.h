@@ -1,4 +1,5 @@
 /* The injector of damage. It has one rule: ONE NODE'S DISKS MAY SUFFER ANYTHING (file_faults.def), whether it runs or not.
+ * misdirected.h has the one fault that is left out.
  *
  * Its turn ends when all replicas are whole (cluster_watch.h). If more than the bytes of their segments was hit, the node must also have
  * started again, and so have read its files. The replicas of topics that cluster_watch.h doesn't follow aren't compared, but
@@ -32,8 +33,9 @@ struct cluster_watch *bad_disks_view(struct bad_disks *b); /* add the topics to 
 void bad_disks_separate_metadata(struct bad_disks *b,
                                  int node); /* gives it a disk of its own, before the first start */
 
-/* Lets some seeds have misdirected batches. They can look like a producer's last ones, so only outages/ledger.h can judge them. */
+/* Lets some seeds have misdirected batches. One can cost its whole segment, so only outages/ledger.h can judge them. */
 void bad_disks_draw_misdirected_batches(struct bad_disks *b);
+bool bad_disks_has_misdirected_batches(struct bad_disks *b); /* then the manifests must stay */
 /* Leaves the logs of a stopped cluster as Kafka would. That is no damage. Under the second rule it does nothing. */
 void bad_disks_remove_all_manifests(struct bad_disks *b);
 void bad_disks_remove_replica(struct bad_disks *b, int node, int partition); /* as the operator */

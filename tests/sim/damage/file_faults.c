@@ -176,7 +176,7 @@ static void widen(struct file_fault *f)
     }
 }
 
-bool file_fault_aim(struct file_fault *f)
+static bool choose_place(struct file_fault *f)
 {
     if (f->aims_at_end && sim_file_size(f->s, f->node, f->near) >= 0)
         f->first = f->last = arena_str(f->arena, SLICE(f->near));
@@ -209,15 +209,16 @@ bool file_fault_hits(const struct file_fault *f, const char *path)
     return strcmp(path, f->first) >= 0 && strcmp(path, f->last) <= 0;
 }
 
-/* ---- applying ---- */
+/* ---- the new content ---- */
 
-static struct slice read_similar_file(const struct file_fault *f)
+static struct slice read_similar_file(struct file_fault *f)
 {
-    return read_file(f, draw_file(f, type_of(f->first)));
+    f->source = draw_file(f, type_of(f->first));
+    return read_file(f, f->source);
 }
 
 /* Returns `len` bytes: zeros, garbage, or those of another place. */
-static uint8_t *draw_bytes(const struct file_fault *f, enum file_fault_kind kind, size_t len)
+static uint8_t *draw_bytes(struct file_fault *f, enum file_fault_kind kind, size_t len)
 {
     struct slice other = kind == FILE_FAULT_misdirected_write ? read_similar_file(f) : SLICE_NULL;
     uint8_t *bytes = arena_alloc(f->arena, len);
@@ -233,7 +234,7 @@ static uint8_t *draw_bytes(const struct file_fault *f, enum file_fault_kind kind
 }
 
 /* Gives the batches other keys and values, and valid CRCs. */
-static uint8_t *make_misdirected(struct slice batches)
+static void make_misdirected(struct slice batches)
 {
     struct batch_view v;
 
@@ -253,23 +254,9 @@ static uint8_t *make_misdirected(struct slice batches)
         record_iter_close(&it);
         put_be32(v.p + BATCH_CRC_FROM - 4, crc32c(0, v.p + BATCH_CRC_FROM, v.len - BATCH_CRC_FROM));
     }
-    return batches.p;
 }
 
-static void overwrite(const struct file_fault *f, const uint8_t *bytes)
-{
-    const uint8_t *old = read_file(f, f->first).p;
-
-    for (int64_t at = f->from; at < f->to; at++)
-        (void)sim_file_flip(f->s, f->node, f->first, at, old[at] ^ bytes[at - f->from]);
-}
-
-static void put_file(const struct file_fault *f, const char *path, struct slice bytes)
-{
-    (void)sim_file_put(f->s, f->node, path, bytes.p, bytes.len);
-}
-
-static void extend(const struct file_fault *f)
+static struct slice extend(struct file_fault *f)
 {
     struct slice old = read_file(f, f->first);
     size_t more = 1 + (size_t)below(f, DISK_PAGE);
@@ -277,10 +264,10 @@ static void extend(const struct file_fault *f)
 
     memcpy(bytes, old.p, old.len);
     memcpy(bytes + old.len, draw_bytes(f, FILE_FAULT_zeros + below(f, 3), more), more);
-    put_file(f, f->first, slice_of(bytes, old.len + more));
+    return slice_of(bytes, old.len + more);
 }
 
-static void add_misdirected_tail(const struct file_fault *f)
+static struct slice add_misdirected_tail(const struct file_fault *f)
 {
     struct slice old = read_file(f, f->first), mark = slice_of(&(uint8_t){MISDIRECTED_MARK}, 1);
     struct batch_record record = {.key = mark, .value = mark};
@@ -303,8 +290,47 @@ static void add_misdirected_tail(const struct file_fault *f)
     bytes_add(&file, old.p, old.len);
     for (int64_t n = 1 + below(f, 4); n > 0; n--, spec.base_offset++)
         batch_build(NULL, &spec, &file);
-    put_file(f, f->first, bytes_slice(&file));
+    const struct slice content = arena_copy(f->arena, bytes_slice(&file));
+
     bytes_drop(&file);
+    return content;
+}
+
+bool file_fault_aim(struct file_fault *f)
+{
+    if (!choose_place(f))
+        return false;
+    const size_t len = (size_t)(f->to - f->from);
+
+    if (f->kind >= FILE_FAULT_zeros && f->kind <= FILE_FAULT_misdirected_write) {
+        f->content = read_file(f, f->first);
+        memcpy(f->content.p + f->from, draw_bytes(f, f->kind, len), len);
+    } else if (f->kind == FILE_FAULT_misdirected_batches) {
+        f->content = read_file(f, f->first);
+        make_misdirected(slice_of(f->content.p + f->from, len));
+    } else if (f->kind == FILE_FAULT_misdirected_tail) {
+        f->content = add_misdirected_tail(f);
+    } else if (f->kind == FILE_FAULT_extended) {
+        f->content = extend(f);
+    } else if (f->kind == FILE_FAULT_replaced) {
+        f->content = read_similar_file(f);
+    }
+    return true;
+}
+
+/* ---- applying ---- */
+
+static void overwrite(const struct file_fault *f)
+{
+    const uint8_t *old = read_file(f, f->first).p;
+
+    for (int64_t at = f->from; at < f->to; at++)
+        (void)sim_file_flip(f->s, f->node, f->first, at, old[at] ^ f->content.p[at]);
+}
+
+static void put_file(const struct file_fault *f, const char *path, struct slice bytes)
+{
+    (void)sim_file_put(f->s, f->node, path, bytes.p, bytes.len);
 }
 
 static bool has_path(const struct stored_files *files, const char *path)
@@ -367,13 +393,8 @@ void file_fault_apply(const struct file_fault *f)
     case FILE_FAULT_zeros:
     case FILE_FAULT_garbage:
     case FILE_FAULT_misdirected_write:
-        overwrite(f, draw_bytes(f, f->kind, len));
-        break;
     case FILE_FAULT_misdirected_batches:
-        overwrite(f, make_misdirected(slice_of(read_file(f, f->first).p + f->from, len)));
-        break;
-    case FILE_FAULT_misdirected_tail:
-        add_misdirected_tail(f);
+        overwrite(f);
         break;
     case FILE_FAULT_bad_sectors:
         (void)sim_file_spoil(f->s, f->node, f->first, f->from, len);
@@ -382,10 +403,9 @@ void file_fault_apply(const struct file_fault *f)
         (void)sim_file_cut(f->s, f->node, f->first, f->from);
         break;
     case FILE_FAULT_extended:
-        extend(f);
-        break;
+    case FILE_FAULT_misdirected_tail:
     case FILE_FAULT_replaced:
-        put_file(f, f->first, read_similar_file(f));
+        put_file(f, f->first, f->content);
         break;
     default:
         apply_to_files(f);

@@ -23,6 +23,8 @@ struct file_fault {
     const char *first, *last; /* it hits the paths from `first` to `last`, and what is below them */
     uint64_t spared;          /* except a third of them, which this number selects; 0: none */
     int64_t from, to;         /* and these bytes of each file */
+    struct slice content;     /* of `first` afterwards, if the fault brings bytes from another place */
+    const char *source;       /* the file that they come from; NULL: they are made up */
 };
 
 /* Chooses where the fault hits. Returns false if it has found no place. */

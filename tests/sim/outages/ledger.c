@@ -119,7 +119,7 @@ static void grant_exception(struct ledger *l, struct account *a, struct entry *e
         return;
     sim_note(l->s, "%s: exception %d applies to the record at %lld of epoch %d", name_of(a), exception,
              (long long)e->offset, e->epoch);
-    if (exception != CONTRADICTED) /* too rare to be demanded of a run */
+    if (exception != BEYOND_PROOF) /* too rare to be demanded of a run */
         tally_add(TALLY_outages_records_destroyed_by_faults + exception - DESTROYED, e->acknowledged_by != 0);
     e->exception = exception;
     e->is_loss |=
@@ -161,22 +161,10 @@ static void check_set_aside(struct ledger *l, struct account *a, const struct en
         convict(l, describe(l, a, e, node,
                             is_intact(l, node) ? "is intact, and hasn't set aside" : "hasn't set aside"));
     tally_add(TALLY_outages_records_set_aside, 1);
-    r->alarm = MAX(r->alarm, e->exception == CONTRADICTED || (e->exception == UNCLEAN_ELECTION && !e->was_hit)
+    r->alarm = MAX(r->alarm, e->exception == BEYOND_PROOF || (e->exception == UNCLEAN_ELECTION && !e->was_hit)
                                  ? ALARM_CRITICAL
                                  : ALARM_NOTE);
     r->set_aside_ns = r->set_aside_ns ?: sim_now(l->s);
-}
-
-/* Exception 4, for a record that this node has dropped. */
-static bool is_contradicted(const struct ledger *l, const struct account *a, const struct entry *e, int node)
-{
-    if (!(e->recovered_on & NODE_BIT(node)) || e->holders & ~bad_disks_nodes(l->disks))
-        return false;
-    for (const struct entry *rival = a->buckets[e->offset % BUCKETS]; rival; rival = rival->next)
-        if (rival->is_misdirected && rival->offset == e->offset && rival->epoch == e->epoch &&
-            l->absent_ns[__builtin_ctz(rival->forged_on)] >= e->acknowledged_ns)
-            return true;
-    return false;
 }
 
 static void review_replica(struct ledger *l, struct account *a, int node)
@@ -192,11 +180,9 @@ static void review_replica(struct ledger *l, struct account *a, int node)
     for (int i = 0; i < lost.n; i++) {
         struct entry *e = lost.v[i];
 
-        if (is_intact(l, node) && is_contradicted(l, a, e, node))
-            grant_exception(l, a, e, CONTRADICTED);
         if (!is_intact(l, node) && !e->keepers && r->has_lost_id && r->has_lost_manifest &&
             ledger_is_in_copy(l, a, e, node, "-stray/"))
-            grant_exception(l, a, e, CONTRADICTED); /* exception 6 */
+            grant_exception(l, a, e, BEYOND_PROOF); /* exception 5 */
         if (!e->acknowledged_by || may_be_deleted(l, a, e))
             continue;
         if (!told)
@@ -204,7 +190,7 @@ static void review_replica(struct ledger *l, struct account *a, int node)
                  (long long)lost.last, r->removal ?: "overwrites them");
         told = true;
         if (!is_intact(l, node) && !e->exception && ledger_is_beyond_proof(a, e, NODE_BIT(node))) {
-            grant_exception(l, a, e, CONTRADICTED);
+            grant_exception(l, a, e, BEYOND_PROOF);
             check_set_aside(l, a, e, node);
         }
         if (is_intact(l, node) && !e->exception)
@@ -217,8 +203,8 @@ static void review_replica(struct ledger *l, struct account *a, int node)
 
         add_keepers(l, a, e, NODE_BIT(node));
         /* Where every true copy is lost, nobody can contradict the bad disk. */
-        if (e->forged_on && !e->is_misdirected && e->holders & ~e->forged_on & NODE_BIT(node) &&
-            is_intact(l, node) && !has_loss_within(a, e->offset, e->offset))
+        if (e->forged_on && e->holders & ~e->forged_on & NODE_BIT(node) && is_intact(l, node) &&
+            !has_loss_within(a, e->offset, e->offset))
             convict(l, describe(l, a, e, node, "has copied what damage has made up:"));
     }
     r->has_changed = false;
@@ -433,16 +419,6 @@ static bool depends_on_bad_disk(const struct ledger *l, uint32_t isr)
     return __builtin_popcount(isr) == 1 && isr & bad_disks_nodes(l->disks);
 }
 
-static void note_recovered(struct ledger *l, struct account *a, int node)
-{
-    int64_t checkpoint = replica_files_read(l->s, &l->scratch, node, &a->partition->name).recovery_point;
-
-    review_replica(l, a, node);
-    for (int i = 0; i < a->entries.n; i++)
-        if (a->entries.v[i]->offset >= checkpoint)
-            a->entries.v[i]->recovered_on |= a->entries.v[i]->holders & NODE_BIT(node);
-}
-
 static void note_nodes_down(struct ledger *l)
 {
     for (int node = 1; node <= l->view->n; node++) {
@@ -450,7 +426,7 @@ static void note_nodes_down(struct ledger *l)
 
         for (struct account *a = l->accounts; !runs && l->running & NODE_BIT(node) && a < l->accounts_end;
              a++)
-            note_recovered(l, a, node);
+            review_replica(l, a, node);
         l->running = runs ? l->running | NODE_BIT(node) : l->running & ~NODE_BIT(node);
     }
 }
@@ -502,20 +478,6 @@ static void after_event(struct sim_watcher *w)
 
 /* ---- clients and the operator ---- */
 
-/* A leader that still has the record's epoch has run ever since the append, so it knows the record without its disk. */
-static void check_no_misdirected_copy(struct ledger *l, struct account *a, const struct entry *e,
-                                      uint32_t nodes)
-{
-    if (!e->destroyed_on || e->epoch != a->state.leader_epoch)
-        return;
-    review_account(l, a);
-    for (const struct entry *rival = a->buckets[e->offset % BUCKETS]; rival; rival = rival->next)
-        if (rival->is_misdirected && rival->offset == e->offset && rival->epoch == e->epoch &&
-            rival->holders & nodes)
-            convict(l, describe(l, a, e, __builtin_ctz(rival->holders & nodes),
-                                "has acknowledged a misdirected batch in place of"));
-}
-
 /* Exception 3, for a leader that is cut off. It can't know of the election, and goes on with its own ISR. */
 static void assess_overruled_record(struct ledger *l, struct account *a, struct entry *e)
 {
@@ -560,7 +522,6 @@ void ledger_note_acknowledged(struct ledger *l, int partition, int leader, const
         grant_exception(l, a, e, DESTROYED);
     if (a->replicas[leader].is_overruled)
         assess_overruled_record(l, a, e);
-    check_no_misdirected_copy(l, a, e, isr & ~bad);
 }
 
 void ledger_note_deletion(struct ledger *l, int partition, int64_t below)
@@ -602,7 +563,7 @@ bool ledger_awaits_backup(struct ledger *l)
     return l->awaits_backup;
 }
 
-/* Exception 5, for a leader that has kept such records as damage. The range may also have others that no checksum can confirm. */
+/* Exception 4, for a leader that has kept such records as damage. The range may also have others that no checksum can confirm. */
 bool ledger_give_up(struct ledger *l, int partition, int64_t first, int64_t last)
 {
     struct account *a = &l->accounts[partition];
@@ -623,7 +584,7 @@ bool ledger_give_up(struct ledger *l, int partition, int64_t first, int64_t last
         }
     }
     if (!is_explained && !has_loss_within(a, first, last))
-        return ledger_has_misdirected_end(l, a, first, last);
+        return false;
     tell(l, a, "the operator gives up offsets %lld to %lld", (long long)first, (long long)last);
     tally_add(TALLY_outages_records_given_up, 1);
     for (int i = 0; i < a->entries.n; i++) {

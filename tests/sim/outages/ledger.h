@@ -9,20 +9,16 @@
  *  2. They have left the only copy on a node that returned after the election's timeout. One that fails again has a new timeout.
  *  3. An operator has forced or allowed an unclean election. That includes what the old ISR acknowledges until it learns of it.
  *
- * Three more have their proofs in ../README.md:
+ * Two more have their proofs in ../README.md:
  *
- *  4. Only one intact replica has the record, and has crashed before its checkpoint covered it. The node with the bad disk has restarted
- *     too, and has a misdirected batch with the same offset and epoch.
- *  5. Its last copy is on the bad disk, beside a misdirected batch or behind a destroyed header, and no checksum can confirm it. That node
+ *  4. Its last copy is on the bad disk, beside a misdirected batch or behind a destroyed header, and no checksum can confirm it. That node
  *     must set it aside, or report it as damaged.
- *  6. Its last copy is on the bad disk, in a folder that has lost both its manifest and its topic id. That node must keep it as a stray.
+ *  5. Its last copy is on the bad disk, in a folder that has lost both its manifest and its topic id. That node must keep it as a stray.
  *
- * An exception ends when all replicas have the record again. After 2 to 4, an intact replica must set its copy aside, and say so in its
+ * An exception ends when all replicas have the record again. After 2 and 3, an intact replica must set its copy aside, and say so in its
  * log and to `weir status`. Besides:
  *  - with log.durable, a power cut takes no demanded record from an intact replica
- *  - no intact replica stores a record that damage has made up, or one from inside another's value. A misdirected batch that displaces no
- *    demanded record may stay: it looks like one that a producer has sent just before a crash
- *  - no follower's copy of a misdirected batch makes a leader acknowledge the record that it has appended there
+ *  - no intact replica stores a record that damage has made up, or one from inside another's value
  *  - a node that has never had a bad disk finds no damaged batch on it, and its status isn't critical without a cause
  *  - a consumer of an intact replica gets valid batches, misses no demanded record, and is told which transactions were aborted
  *
@@ -68,8 +64,7 @@ void ledger_note_acknowledged(struct ledger *l, int partition, int leader, const
 void ledger_note_deletion(struct ledger *l, int partition, int64_t below);
 /* An unclean election is requested (+1), or has been answered (-1). */
 void ledger_note_forced_election(struct ledger *l, int partition, int change);
-/* The leader says that no replica has these offsets. Returns true if an exception explains that, or a misdirected batch beyond the intact
- * replicas, which excuses no loss. The operator then gives them up. */
+/* The leader says that no replica has these offsets. Returns true if an exception explains that. The operator then gives them up. */
 bool ledger_give_up(struct ledger *l, int partition, int64_t first, int64_t last);
 void ledger_note_unreachable(struct ledger *l, uint32_t nodes); /* from now on, although they may run */
 void ledger_note_stop(struct ledger *l, int node); /* it may run for a while, but can't be elected */

@@ -320,18 +320,3 @@ bool ledger_has_unseen_offset(const struct ledger *l, struct account *a, int64_t
     }
     return false;
 }
-
-bool ledger_has_misdirected_end(const struct ledger *l, const struct account *a, int64_t first, int64_t last)
-{
-    int64_t last_misdirected = -1, last_intact = -1;
-
-    for (int i = 0; i < a->entries.n; i++) {
-        const struct entry *e = a->entries.v[i];
-
-        if (e->holders & ~bad_disks_nodes(l->disks))
-            last_intact = MAX(last_intact, e->offset);
-        else if (e->is_misdirected && e->offset <= last)
-            last_misdirected = MAX(last_misdirected, e->offset);
-    }
-    return last_misdirected >= first && last_misdirected > last_intact;
-}

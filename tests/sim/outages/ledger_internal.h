@@ -7,7 +7,7 @@
 #include "tests/sim/damage/stored_files.h"
 
 enum { BUCKETS = 1024 };
-enum exception { NO_EXCEPTION, DESTROYED, RETURNED_LATE, UNCLEAN_ELECTION, CONTRADICTED };
+enum exception { NO_EXCEPTION, DESTROYED, RETURNED_LATE, UNCLEAN_ELECTION, BEYOND_PROOF };
 
 /* A record that has been on a disk. */
 struct entry {
@@ -23,7 +23,6 @@ struct entry {
     uint32_t keepers; /* have had theirs ever since a moment at which they were in the ISR */
     /* A fault has taken their copy beyond the checkpoint, so their later records don't count. */
     uint32_t torn;
-    uint32_t recovered_on;       /* have gone down while their copy was beyond the checkpoint */
     uint32_t destroyed_on;       /* a fault has ever taken their copy */
     uint32_t beside_misdirected; /* the last fault has left their copy in one file with a misdirected batch */
     uint32_t hidden_on;          /* the last fault has left nothing that leads to their copy */
@@ -131,7 +130,7 @@ void ledger_see_evidence(struct ledger *l, struct account *a, int node, const ch
 /* True if a checksum covers the bad disk's copy, and all other records that it covers survive somewhere. */
 bool ledger_can_confirm(const struct account *a, const struct entry *e);
 bool ledger_is_beyond_proof(const struct account *a, const struct entry *e,
-                            uint32_t bad_nodes); /* exception 5 */
+                            uint32_t bad_nodes); /* exception 4 */
 
 bool ledger_is_segment(const char *path);
 bool ledger_is_smuggled(const struct batch_view *v);
@@ -142,8 +141,6 @@ bool ledger_has_tie(const struct ledger *l, struct account *a);
 struct entry *ledger_find_record(struct account *a, const struct record *r);
 /* True if no file has ever had one of these offsets, and only the bad disk has later records. Its node wrote into a file that was removed. */
 bool ledger_has_unseen_offset(const struct ledger *l, struct account *a, int64_t first, int64_t last);
-/* True if a misdirected batch has one of these offsets, after all records of the intact replicas. */
-bool ledger_has_misdirected_end(const struct ledger *l, const struct account *a, int64_t first, int64_t last);
 /* These mark records as seen in this pass, and enter new ones. ledger_see_replica() begins a pass. */
 void ledger_see_batch(struct ledger *l, struct account *a, const struct batch_view *v, uint32_t forged_on);
 void ledger_see_replica(struct ledger *l, struct account *a, int node, bool after_fault);

@@ -1,4 +1,4 @@
-/* Exception 5: what a bad disk still has that leads to a batch, or could confirm it. */
+/* Exception 4: what a bad disk still has that leads to a batch, or could confirm it. */
 #include "ledger_internal.h"
 #include "log/manifest_file.h"
 #include "proto/bigend.h"

@@ -242,7 +242,8 @@ static void run_upgrade(struct world *w)
     for (int node = 1; node <= w->n; node++)
         take_down(w, node, CLEAN_STOP);
     demand_none(w, find_stopping, "the stop for an upgrade");
-    bad_disks_remove_all_manifests(w->disks);
+    if (!bad_disks_has_misdirected_batches(w->disks))
+        bad_disks_remove_all_manifests(w->disks);
     bad_disks_damage(w->disks);
     bring_back(w, 0);
 }

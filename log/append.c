@@ -158,12 +158,6 @@ enum err log_prepare_roll(struct log *log)
     return err ? log_handle_error(log, err, "rolling a segment") : E_OK;
 }
 
-/* True if neither a digest nor a row would vouch for the batches. */
-static bool needs_row(const struct log *log, const struct log_append *a)
-{
-    return a->has_followers && !log_has_room_for_digest(log) && !segment_has_row(log_active(log));
-}
-
 static enum err roll_if_due(struct log *log, const struct log_append *a, const struct batch_view *v)
 {
     const int64_t last_offset = v->last_offset, now_ms = a->now_ms;
@@ -181,7 +175,6 @@ static enum err roll_if_due(struct log *log, const struct log_append *a, const s
     if (err)
         return log_handle_error(log, err, "reading timestamps");
     if ((s->size > 0 && is_roll_due_by_size(log, 0, v, now_ms)) || too_far || is_txn_index_full(s) ||
-        needs_row(log, a) ||
         ((are_indexes_full(log, s) || is_roll_due_by_time(log, s, v->max_timestamp, now_ms)) &&
          may_roll(log, v, s->size + (int64_t)v->len, now_ms))) {
         err = log_prepare_roll(log);
@@ -475,9 +468,6 @@ static void record_appended_group(struct log *log, struct log_append *a, const s
     for (int i = 0; i < g->n; i++)
         if (g->views[i].max_timestamp > a->max_timestamp)
             a->max_timestamp = g->views[i].max_timestamp;
-    if (a->has_followers && log_has_room_for_digest(log))
-        for (int i = 0; i < g->n; i++)
-            log_remember_digest(log, &g->views[i]);
     if (log->dir->full) {
         log->dir->full = false;
         TRACE(log->env->io, log_dir_has_space, log->dir->path);

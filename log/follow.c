@@ -131,7 +131,7 @@ static struct follow_step decide_out_of_range(const struct follow_replica *r, co
 }
 
 /* A log can't end within a batch. An empty one seems to after DeleteRecords, and begins anew with that batch. A member of the ISR has the
- * right end, so the batch's offset is wrong: no checksum covers it. A suspect batch may be another log's. */
+ * right end, so the batch's offset is wrong: no checksum covers it. */
 static struct follow_step decide_for_batch(const struct follow_replica *r, const struct follow_answer *a)
 {
     if (a->batch.first >= r->log.end)
@@ -140,8 +140,7 @@ static struct follow_step decide_for_batch(const struct follow_replica *r, const
         return (struct follow_step){.action = FOLLOW_WAIT};
     if (is_empty(r))
         return (struct follow_step){.action = FOLLOW_RESTART, .offset = a->batch.first};
-    return r->in_isr || a->is_batch_suspect ? (struct follow_step){.action = FOLLOW_WAIT}
-                                            : remove_from(r, a, a->batch.first);
+    return r->in_isr ? (struct follow_step){.action = FOLLOW_WAIT} : remove_from(r, a, a->batch.first);
 }
 
 /* The replica hasn't seen that the bucket has its records. */
@@ -270,12 +269,22 @@ bool follow_entry_is_outdated(struct log_claim log, const struct epochs *entry)
     return at < log.end && epochs_at(log.epochs, at) <= epochs_latest(entry);
 }
 
-int64_t follow_probe_end(struct log_claim log, const struct epochs *entry, struct offset_range suspect)
+int64_t follow_probe_end(struct log_claim log, const struct epochs *entry, struct offset_range tail)
 {
-    if (range_is_empty(suspect) || suspect.first <= log.start ||
-        epochs_at(log.epochs, suspect.first - 1) == epochs_at(log.epochs, suspect.end - 1))
-        return -1;
-    if (first_described(log, entry) < suspect.first && first_difference(log, entry) >= suspect.end)
-        return -1;
-    return suspect.first;
+    int64_t end = follow_confirmed_end(log, entry);
+
+    /* The entry doesn't lead into the tail. The manifest still confirms the epoch before the tail. */
+    if (end < tail.first || (tail.first > log.start && first_described(log, entry) >= tail.first))
+        end = epochs_end_of(log.epochs, epochs_at(log.epochs, tail.first - 1), log.end).end;
+    end = end > tail.first ? end : tail.first;
+    return end < tail.end ? end : -1;
+}
+
+struct follow_step follow_decide_after_probe(const struct follow_replica *replica,
+                                             const struct follow_answer *answer, int64_t offset)
+{
+    const struct follow_step step = remove_from(replica, answer, offset);
+
+    assert_invariants(replica, answer, &step);
+    return step;
 }

@@ -56,7 +56,6 @@ struct follow_answer {
     /* FOLLOW_DIVERGES: the last epoch that both may have, and its end at the source. */
     struct epoch_end diverging;
     struct offset_range batch; /* FOLLOW_MATCHES: the first batch that the source has read; empty: none */
-    bool is_batch_suspect;     /* by the source (log/damage/suspect.h) */
 };
 
 /* Where `epoch` ends in a leader's log. Unlike epochs_end_of(), it knows the epochs in which nothing was appended. */
@@ -108,6 +107,9 @@ void follow_make_entry(struct log_claim log, int32_t leader_epoch, int64_t kept_
 int64_t follow_confirmed_end(struct log_claim log, const struct epochs *entry);
 /* True if a new entry for the same leader would confirm more. In a copy of a compacted log, an epoch may begin later than expected. */
 bool follow_entry_is_outdated(struct log_claim log, const struct epochs *entry);
-/* A later epoch in the suspect batches (log/damage/suspect.h) could hide a fork before them. Unless the entry rules that out, the source must
- * first find no difference in the log without them. Returns where that log ends; -1: there is no need. */
-int64_t follow_probe_end(struct log_claim log, const struct epochs *entry, struct offset_range suspect);
+/* One flipped bit in a leader epoch of the recovered tail (manifest.h) could make a fork look like the source's log. So a replica copies
+ * the tail again from the first epoch that the entry doesn't confirm. Returns that offset; -1: there is no need. */
+int64_t follow_probe_end(struct log_claim log, const struct epochs *entry, struct offset_range tail);
+/* The source has found no difference before that offset, and has records there. */
+struct follow_step follow_decide_after_probe(const struct follow_replica *replica,
+                                             const struct follow_answer *answer, int64_t offset);

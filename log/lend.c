@@ -50,8 +50,6 @@ static void move_state(struct log *to, const struct log *from)
     to->config = kept.config;
     to->owner = kept.owner;
     log_count_transactions(to);
-    from->env->digests_capacity -= to->digests.capacity;
-    to->env->digests_capacity += to->digests.capacity;
     from->env->segments_n -= to->segments_n;
     to->env->segments_n += to->segments_n;
     for (uint32_t i = 0; i < to->segments_n; i++) {
@@ -72,7 +70,6 @@ static void make_stand_in(struct log *log, const struct log *lent)
     log->name = heap_str(heap, SLICE(lent->name));
     log->segments = NULL;
     log->segments_n = log->segments_capacity = 0;
-    memset(&log->digests, 0, sizeof(log->digests));
     epochs_init(&log->epochs, heap);
     for (int i = 0; i < lent->epochs.n; i++)
         *vector_add(heap, &log->epochs) = lent->epochs.v[i];

@@ -215,7 +215,6 @@ static void log_clear(struct log *log)
     epochs_init(&log->epochs, log->env->heap);
     producers_clear(&log->producers, 0);
     log_damage_clear(log);
-    log_forget_digests(log, (struct offset_range){0, INT64_MAX});
     log->start = log->end = log->synced = log->recovered = 0;
     log->manifest = (struct log_manifest){0};
     log->dir_exists = log->epochs_dirty = log->first_name_unsynced = false;

@@ -174,7 +174,6 @@ struct log_append {
     /* For a marker: the value in WriteTxnMarkers, 0 in versions without the field. For a client's transactional batch: 2 if its producer
      * gets a new epoch for each transaction. producers_check() has the rules. */
     int8_t transaction_version;
-    bool has_followers; /* the log remembers the digests, until log_forget_digests() */
     /* results */
     int64_t base_offset;
     int64_t last_offset;

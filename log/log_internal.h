@@ -3,8 +3,8 @@
 #include "base/containers/list.h"
 #include "base/containers/map.h"
 #include "base/trace.h"
-#include "log/digests.h"
 #include "log/dir/removals.h"
+#include "log/log.h"
 #include "log/past.h"
 #include "log/segment/cold.h"
 #include "log/segment/recent.h"
@@ -52,7 +52,6 @@ struct log_env {
     int64_t segments_n;        /* of all logs */
     struct map owners;         /* name → struct log_owner */
     struct usage transactions; /* open ones, of all logs */
-    int64_t digests_capacity;  /* of all logs */
     int64_t producers_added;   /* new producers since log_evict_excess_producers() last counted them */
     int64_t rolls_warned_ms;
     int64_t transactions_warned_ms;
@@ -104,15 +103,15 @@ struct log_damage {
 
 /* What a log knows of its manifest (manifest.h). */
 struct log_manifest {
-    struct manifest_tip tip;     /* it is on disk, and so is its manifest */
-    int64_t generation;          /* of the last one whose writing has begun */
-    int64_t described_end;       /* no manifest or tip reaches further */
-    int64_t required_end;        /* the records before it need a manifest to survive a crash */
-    struct offset_range suspect; /* log/damage/suspect.h */
-    int64_t purged_below;        /* clean/purges.h */
-    uint16_t amendments;         /* log_amendments(); only in memory */
-    uint8_t n_writers;           /* running syncs that write one */
-    uint8_t past;                /* enum past_state */
+    struct manifest_tip tip; /* it is on disk, and so is its manifest */
+    int64_t generation;      /* of the last one whose writing has begun */
+    int64_t described_end;   /* no manifest or tip reaches further */
+    int64_t required_end;    /* the records before it need a manifest to survive a crash */
+    struct offset_range recovered_tail;
+    int64_t purged_below; /* clean/purges.h */
+    uint16_t amendments;  /* log_amendments(); only in memory */
+    uint8_t n_writers;    /* running syncs that write one */
+    uint8_t past;         /* enum past_state */
     bool unverified;
     bool may_compact; /* although it is unverified; only in memory */
     bool compacted;
@@ -159,7 +158,6 @@ struct log {
     struct producers producers;
     struct log_damage *damage; /* NULL: there never was any */
     struct log_manifest manifest;
-    VECTOR(struct remembered_batch) digests; /* by offset */
     struct log_lent lent;
 };
 

@@ -2,13 +2,21 @@
 #include "base/check.h"
 #include "base/cover.h"
 #include "base/whole_file.h"
-#include "log/damage/suspect.h"
 #include "log/log_internal.h"
 #include "log/manifest_file.h"
 #include "log/task.h"
 #include "proto/bigend.h"
 
 /* ---- rows ---- */
+
+uint32_t batch_digest(const struct batch_view *header)
+{
+    uint8_t uncovered[12];
+
+    put_be64(uncovered, (uint64_t)header->base_offset);
+    put_be32(uncovered + 8, (uint32_t)header->leader_epoch);
+    return crc32c(header->crc, uncovered, sizeof(uncovered));
+}
 
 struct manifest_row manifest_row_empty(int64_t base)
 {
@@ -123,9 +131,9 @@ enum err log_inherit_claim(struct log *copy, const struct log *original)
     if (log_damage(copy)->n > 0 || log_damage(original)->n > 0 || !log_is_verified(copy) ||
         !log_is_verified(original))
         return E_CORRUPT_MESSAGE;
-    log_clear_suspect(copy, copy->end);
-    log_mark_suspect(copy, log_suspect_offsets(original));
-    copy->manifest.dirty |= !range_is_empty(log_suspect_offsets(copy));
+    log_confirm_tail(copy, copy->end);
+    copy->manifest.recovered_tail = log_recovered_tail(original);
+    copy->manifest.dirty |= !range_is_empty(log_recovered_tail(copy));
     if (log_was_compacted(original))
         log_set_compacted(copy);
     if (log_past_state(original) != PAST_NONE) /* the copy has the producers only at its own start */
@@ -187,7 +195,7 @@ struct manifest_tip log_current_tip(const struct log *log)
     struct manifest_tip tip = log->manifest.tip;
 
     tip.active = describe_segment(log_active(log));
-    tip.suspect = log_suspect_offsets(log);
+    tip.recovered_tail = log_recovered_tail(log);
     tip.has_producers = log->producers.n > 0;
     tip.snapshot = log->producers.snapshot;
     tip.snapshot_crc = log->producers.snapshot_crc;
@@ -254,13 +262,40 @@ void log_manifest_restore(struct log *log, const struct manifest *m)
         log->damage->missed_purges_below = m->missed_purges_below;
     }
     log->manifest = (struct log_manifest){.tip = m->tip,
-                                          .suspect = m->tip.suspect,
+                                          .recovered_tail = m->tip.recovered_tail,
                                           .generation = m->tip.generation,
                                           .described_end = m->tip.active.row.end,
                                           .purged_below = m->purged_below,
                                           .past = (uint8_t)m->past,
                                           .unverified = unverified,
                                           .compacted = m->compacted};
+}
+
+/* ---- the recovered tail ---- */
+
+struct offset_range log_recovered_tail(const struct log *log)
+{
+    return range_intersection(log->manifest.recovered_tail, (struct offset_range){log->start, log->end});
+}
+
+/* As a rule, the tail is confirmed before a checkpoint has saved it. */
+void log_confirm_tail(struct log *log, int64_t below)
+{
+    if (range_is_empty(log->manifest.recovered_tail) || log_is_lent(log))
+        return;
+    log->manifest.recovered_tail =
+        range_intersection(log_recovered_tail(log), (struct offset_range){below, INT64_MAX});
+    log->manifest.dirty |= !range_is_empty(log->manifest.tip.recovered_tail);
+}
+
+int64_t log_made_up_from(const struct log *log, int32_t newest_epoch)
+{
+    const int64_t from = epochs_end_of(&log->epochs, newest_epoch, log->end).end;
+    const struct offset_range tail = log_recovered_tail(log);
+
+    if (from < log->start || from >= log->end || from < log_segment_at(log, log->end - 1)->base)
+        return log->end;
+    return !log_is_verified(log) || (tail.first <= from && from < tail.end) ? from : log->end;
 }
 
 /* ---- before files are truncated, deleted or replaced ---- */
@@ -293,7 +328,8 @@ static enum err write_manifest(struct log *log, int64_t generation, struct slice
 
 enum err log_manifest_save_cut(struct log *log, int64_t start, struct manifest_segment last)
 {
-    struct manifest_tip tip = {.active = last, .suspect = log_suspect_offsets(log), .has_producers = true};
+    struct manifest_tip tip = {
+        .active = last, .recovered_tail = log_recovered_tail(log), .has_producers = true};
     struct bytes bytes;
     enum err err;
 

@@ -10,6 +10,8 @@
  * 6. It is written before files that it describes are truncated, deleted or replaced. If a full disk refuses that, it is removed instead, and
  *    a crash before the next one leaves the log unverified.
  * 7. Beyond it, recovery believes no gap and no falling leader epoch. After such an append log_flush_due() is true, and any sync writes it.
+ * 8. The batches that recovery finds beyond the manifest are the log's "recovered tail". Their records are believed. But no CRC covers
+ *    their leader epochs, so later manifests still name these offsets, until the high watermark has passed them. Nothing waits for that.
  *
  * The metadata log has no manifest, because the quorum keeps its end. It is always unverified. */
 #pragma once
@@ -34,6 +36,8 @@ struct manifest_row {
 
 /* True if an offset from `end` up to the end of the batch has no record. */
 bool batch_shows_gap(const struct batch_view *header, int64_t end);
+/* The batch's CRC, continued over its offset and leader epoch. So the digest stands for all bytes of the batch. */
+uint32_t batch_digest(const struct batch_view *header);
 struct manifest_row manifest_row_empty(int64_t base);
 void manifest_row_add(struct manifest_row *row, const struct batch_view *header); /* header->p isn't used */
 /* True if both describe the same batches. .txnindex isn't compared: it depends on where the log began when a marker was appended. */
@@ -51,8 +55,8 @@ struct manifest_tip {
     uint32_t manifest_crc;
     uint32_t log_id; /* random; tells the copies of a partition apart, whose generations can't be compared */
     struct manifest_segment active;
-    struct offset_range suspect; /* log/damage/suspect.h */
-    int64_t snapshot;            /* the offset of the producers' newest snapshot */
+    struct offset_range recovered_tail; /* rule 8 */
+    int64_t snapshot;                   /* the offset of the producers' newest snapshot */
     uint32_t snapshot_crc;
     bool has_producers;
 };
@@ -71,3 +75,11 @@ void log_permit_compaction(struct log *log); /* of an unverified log, until it i
 /* Gives a copy that has caught up what batches don't tell: the start, that the log was compacted, and the leader epochs of removed batches.
  * E_CORRUPT_MESSAGE: one of the two is damaged or unverified, so the copy must not replace the original. */
 enum err log_inherit_claim(struct log *copy, const struct log *original);
+
+/* ---- rule 8 ---- */
+
+struct offset_range log_recovered_tail(const struct log *log); /* empty as a rule */
+void log_confirm_tail(struct log *log, int64_t below);         /* a lent log ignores it */
+/* Returns where the log's epochs pass `newest_epoch`, if a bad disk explains that: no checksum covers them, and they are all in the last
+ * segment. Otherwise the metadata may be what is wrong, and it returns the log's end. */
+int64_t log_made_up_from(const struct log *log, int32_t newest_epoch);

@@ -57,8 +57,8 @@ static void put_tip(struct bytes *out, const struct manifest_tip *tip)
     put_segment(out, &tip->active);
     put(out, tip->active.row.last_len, 4);
     put(out, tip->active.row.last_crc, 4);
-    put(out, tip->suspect.first, 8);
-    put(out, tip->suspect.end, 8);
+    put(out, tip->recovered_tail.first, 8);
+    put(out, tip->recovered_tail.end, 8);
 }
 
 void manifest_encode(struct manifest *m, struct bytes *out)
@@ -170,8 +170,8 @@ static void take_tip(struct input *in, struct manifest_tip *tip)
     tip->active = take_segment(in, 0);
     tip->active.row.last_len = (uint32_t)take(in, 4);
     tip->active.row.last_crc = (uint32_t)take(in, 4);
-    tip->suspect.first = take_offset(in, 0);
-    tip->suspect.end = take_offset(in, tip->suspect.first);
+    tip->recovered_tail.first = take_offset(in, 0);
+    tip->recovered_tail.end = take_offset(in, tip->recovered_tail.first);
 }
 
 static void take_lists(struct input *in, struct manifest *m)

@@ -8,7 +8,7 @@
  *     version 2 (0); then for each partition: topic id 16, partition 4, the CRC of its manifest 4, a tip
  *
  *     a tip:  log id 4, generation 8, has producers 1, snapshot 8, snapshot CRC 4, a row,
- *             its last batch (length 4, CRC 4), the suspect offsets (first 8, end 8)
+ *             its last batch (length 4, CRC 4), the recovered tail (first 8, end 8)
  *     a row:  base 8, end 8, size 8, max timestamp 8, headers CRC 4, rows of .txnindex 4, its CRC 4, flags 1 (1: compacted, 2: unscanned),
  *             the CRC of the snapshot at its base, or at a later start of a log with a past (past.h) 4
  *

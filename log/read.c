@@ -134,7 +134,8 @@ static enum err read_from_segment(struct log *log, uint32_t i, int64_t offset,
     struct file *file;
     int64_t at, cut, end = 0;
     size_t max_len;
-    const bool scans = limits->checks_header || (limits->digests && !log_remembers_digest(log, offset));
+    const bool scans =
+        limits->checks_header || (limits->is_for_follower && offset < log->manifest.tip.active.row.end);
     enum err err = (scans ? segment_find : find_batch)(s, offset, &at, &head);
 
     if (err)
@@ -149,8 +150,6 @@ static enum err read_from_segment(struct log *log, uint32_t i, int64_t offset,
     cut = end - at < (int64_t)max_len ? end : at + (int64_t)max_len;
     if (!err && scans)
         err = segment_check_headers(s, offset, &head, at, limits, &cut);
-    else if (!err && limits->digests)
-        cut = at + log_list_digests(log, offset, cut - at, limits->digests);
     if (!err)
         err = segment_file(s, SEGMENT_LOG, &file);
     if (err)
@@ -202,8 +201,6 @@ enum err log_read(struct log *log, int64_t offset, const struct log_limits *limi
     enum err err;
 
     *out = (struct log_range){.base_offset = -1};
-    if (limits->digests)
-        limits->digests->len = 0;
     if (log_is_offline(log))
         return E_KAFKA_STORAGE_ERROR;
     if (log_is_lent(log) && offset != log->end)

@@ -15,10 +15,11 @@ struct log_limits {
     /* For a reader that copies or replays the batches, and checks their CRCs: the log checks what those don't cover, the offset and the
      * epoch in each header. E_CORRUPT_MESSAGE then also means that damage elsewhere in the segment makes that impossible (scan.h). */
     bool checks_header;
-    /* With checks_header: the reader also takes the gaps of a damaged segment, and heeds log_range.is_unchecked. */
-    bool accepts_suspect;
-    /* If not NULL, it is emptied, and receives the digests of the range's whole batches (digests.h). */
-    struct bytes *digests;
+    /* The batches that the manifest on disk covers are checked even without checks_header. A follower also gets the good batches of a
+     * damaged segment, which may be the last copy: see log_range.is_unchecked. */
+    bool is_for_follower;
+    /* With checks_header: nothing is read from a damaged segment. If only deleted records are damaged, the rest is noted for repair. */
+    bool needs_whole_segment;
     /* If not NULL, receives the aborted transactions that have records in the range, and perhaps some that begin soon after it. The caller
      * frees aborted->v. Such a read treats a transactional batch as damaged if there is damage after it, which may hide its marker. */
     struct aborted_list *aborted;

@@ -5,7 +5,6 @@
 #include "base/check.h"
 #include "base/cover.h"
 #include "base/whole_file.h"
-#include "log/damage/suspect.h"
 #include "log/log_internal.h"
 #include "log/recovery/reader.h"
 #include "log/segment/aborted.h"
@@ -66,7 +65,7 @@ static enum err truncation_sync(struct log *log)
 {
     log->dirty |= DIRTY_NAMES;
     log->manifest.dirty = true;
-    log->manifest.suspect = log_suspect_offsets(log);
+    log->manifest.recovered_tail = log_recovered_tail(log);
     if (log->manifest.required_end > log->end)
         log->manifest.required_end = log->end;
     return log_sync(&log, 1, LOG_SYNC_ALL);
@@ -173,7 +172,6 @@ static enum err cut_files(struct log *log, struct segment *s, const struct manif
     if (err)
         return err;
     log->truncations++;
-    log_forget_digests(log, (struct offset_range){cut->row.end, INT64_MAX});
     if ((err = segments_drop(log, log_segment_number(log, s) + 1, log->env->now_ms)) ||
         (err = segment_truncate(s, &cut->row)))
         return fail_halfway(log, err);
@@ -263,7 +261,6 @@ static enum err restart_log(struct log *log, int64_t offset, enum past_state pas
         return log_handle_error(log, err, "resetting a log");
     }
     log->truncations++;
-    log_forget_digests(log, (struct offset_range){0, INT64_MAX});
     if ((err = drop_all_segments(log, offset, now_ms)))
         return fail_halfway(log, err);
     log->manifest.compacted = false;

@@ -23,7 +23,6 @@ struct broker_report {
     struct set unwritable;  /* struct uuid */
     struct set damaged;     /* struct listed_replica */
     struct set unverified;  /* struct listed_replica */
-    struct set suspect;     /* struct listed_replica */
     struct set unreachable; /* int32_t */
 };
 
@@ -100,7 +99,6 @@ static void remove_broker(struct broker_health *a, int at)
     heap_free(a->heap, a->brokers.v[at].unwritable.v);
     heap_free(a->heap, a->brokers.v[at].damaged.v);
     heap_free(a->heap, a->brokers.v[at].unverified.v);
-    heap_free(a->heap, a->brokers.v[at].suspect.v);
     heap_free(a->heap, a->brokers.v[at].unreachable.v);
     vector_remove(&a->brokers, at, 1);
 }
@@ -221,9 +219,6 @@ enum health_news health_note(struct broker_health *a, const struct BrokerHeartbe
                     listed_replicas(a->heap, beat->unverified_replicas.v, beat->unverified_replicas.n)) ||
         b->state == REPORT_AWAITED)
         news = NEWS_FOR_MOVES;
-    if (set_replace(a->heap, &b->suspect, &REPLICAS,
-                    listed_replicas(a->heap, beat->suspect_replicas.v, beat->suspect_replicas.n)))
-        news = NEWS_FOR_MOVES;
     if (set_replace(a->heap, &b->unreachable, &IDS, unreachable_leaders(a->heap, beat)))
         news = NEWS_OF_CUTS;
     if (set_replace(a->heap, &b->damaged, &REPLICAS, damaged_replicas(a->heap, beat)))
@@ -313,20 +308,6 @@ bool health_is_unverified(const struct broker_health *a, const struct record_par
     const struct broker_report *b = a ? find_broker(a, broker) : NULL;
 
     return b && (b->unverified.n == UNVERIFIED_REPLICAS_MAX || find_replica(b->unverified, p));
-}
-
-bool health_is_suspect(const struct broker_health *a, const struct record_partition *p, int32_t broker)
-{
-    const struct broker_report *b = a ? find_broker(a, broker) : NULL;
-
-    return b && find_replica(b->suspect, p);
-}
-
-bool health_may_be_suspect(const struct broker_health *a, const struct record_partition *p, int32_t broker)
-{
-    const struct broker_report *b = a ? find_broker(a, broker) : NULL;
-
-    return b && (b->suspect.n == UNVERIFIED_REPLICAS_MAX || find_replica(b->suspect, p));
 }
 
 /* The directory of a new replica isn't known yet. Its broker chooses a writable one if it has any. */

@@ -73,10 +73,6 @@ struct listed_replicas health_copy_damaged(const struct broker_health *a, int32_
                                            struct arena *arena);
 /* That is no problem: after an upgrade all replicas are unverified. */
 bool health_is_unverified(const struct broker_health *a, const struct record_partition *p, int32_t broker);
-/* True if the broker lists this replica as suspect (log/damage/suspect.h), or if that list is full. */
-bool health_may_be_suspect(const struct broker_health *a, const struct record_partition *p, int32_t broker);
-/* True only if the list names it. */
-bool health_is_suspect(const struct broker_health *a, const struct record_partition *p, int32_t broker);
 /* True if `follower` reports that it can't fetch from `leader`. */
 bool health_has_cut(const struct broker_health *a, int32_t follower, int32_t leader);
 /* Counts the cuts that the broker reports, and those that others report about it. */

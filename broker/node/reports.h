@@ -101,7 +101,6 @@ void report_leader_health(struct node *node, struct leader_health health);
 
 enum replica_damage {
     REPLICA_WHOLE,      /* again; or this broker no longer has it */
-    REPLICA_SUSPECT,    /* it is verified, but has suspect batches (log/damage/suspect.h) */
     REPLICA_UNVERIFIED, /* no damage is known, but its log has not been compared with the other replicas yet */
     REPLICA_DAMAGED,    /* it takes appends, but can't serve some of its records */
     REPLICA_BLOCKS_FOLLOWER /* it leads, and a follower can't catch up because it needs damaged records that aren't committed */

@@ -19,7 +19,7 @@ struct point_partition {
     int64_t base_ms;           /* when the series began */
     int64_t bytes;             /* about those of its runs */
     int32_t n_runs;
-    uint32_t last_digest; /* log/digests.h; it tells the next point whether the log continues the series */
+    uint32_t last_digest; /* batch_digest(); it tells the next point whether the log continues the series */
 };
 
 struct restore_point {

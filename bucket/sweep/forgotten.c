@@ -1,6 +1,6 @@
 /* Compares the catalogs in the bucket with those of an image. */
 #include "bucket/sweep/forgotten.h"
-#include "log/digests.h"
+#include "log/manifest.h"
 #include "metadata/kinds/tiers.h"
 #include "proto/batch.h"
 #include "proto/order.h"

@@ -20,7 +20,6 @@
 #include "log/clean/txns.h"
 #include "log/damage/scan.h"
 #include "log/damage/scrub.h"
-#include "log/damage/suspect.h"
 #include "log/log_internal.h"
 #include "log/segment/aborted.h"
 
@@ -124,10 +123,6 @@ enum err clean_find_range(const struct log *log, int64_t checkpoint, int64_t sta
     summary = summarize_log(log);
     summary.checkpoint = clean_known_offset(log, checkpoint);
     summary.stable_end = stable_end;
-    /* The keys of another log would remove values of this one. */
-    if (!range_is_empty(log_suspect_offsets(log)) && log_suspect_offsets(log).first < stable_end &&
-        !log->manifest.may_compact)
-        summary.stable_end = log_suspect_offsets(log).first;
     *out = clean_range_of(&summary, c, now_ms);
     summary_drop(log, &summary);
     return E_OK;

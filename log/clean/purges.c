@@ -1,5 +1,4 @@
 #include "log/clean/purges.h"
-#include "log/damage/suspect.h"
 #include "log/log_internal.h"
 
 int64_t log_purged_below(const struct log *log)
@@ -31,7 +30,6 @@ void log_note_original(struct log *copy, const struct log *original)
     const uint32_t repairs = log_damage_state(original)->repairs;
 
     log_note_purges(copy, log_purged_below(original));
-    log_mark_suspect(copy, log_suspect_offsets(original));
     if (repairs > 0)
         log_damage_edit(copy)->repairs = repairs;
 }

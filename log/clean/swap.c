@@ -159,8 +159,6 @@ static enum err switch_segments(struct log_task *task, enum err err)
     if (log->segments[first]->base == swap->fresh[0]->base ||
         (log_past_state(log) == PAST_KEPT && swap->fresh[0]->base == log->start))
         swap->fresh[0]->snapshot_crc = log->segments[first]->snapshot_crc;
-    log_forget_digests(log,
-                       (struct offset_range){log->segments[first]->base, log->segments[first + n]->base});
     for (uint32_t i = 0; i < n; i++)
         segment_free(log->segments[first + i]);
     log_segments_splice(log, first, n, swap->fresh, swap->fresh_n);

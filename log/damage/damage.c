@@ -1,6 +1,5 @@
 #include "log/damage/damage.h"
 #include "base/cover.h"
-#include "log/damage/suspect.h"
 #include "log/log_internal.h"
 
 const struct damage *damage_at_position(const struct segment *s, int64_t at)
@@ -60,9 +59,6 @@ static bool remember_part(struct segment *s, const struct damage *part)
     *d = *part;
     d->next = s->damage;
     s->damage = d;
-    /* No repair follows damage before the log's start, and the row can no longer confirm the other batches. */
-    if (d->first <= d->last && d->last < s->log->start && !s->log->is_metadata && !log_is_lent(s->log))
-        log_mark_suspect(s->log, (struct offset_range){s->base, s->row.end});
     return true;
 }
 

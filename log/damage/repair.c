@@ -4,7 +4,6 @@
 #include "log/clean/swap.h"
 #include "log/damage/damage.h"
 #include "log/damage/gaps.h"
-#include "log/damage/suspect.h"
 #include "log/log_internal.h"
 
 enum { STEP_BYTES = 1 << 20, UNSYNCED_BYTES_MAX = 32 << 20 };
@@ -29,8 +28,7 @@ struct repair {
     struct bytes batch; /* one that is read or made here */
     int64_t bytes_written, bytes_synced;
     struct epochs epochs;
-    struct offset_range suspect; /* by a source */
-    struct ranges lost;          /* they stay damaged */
+    struct ranges lost; /* they stay damaged */
     bool has_skipped, is_compacted, needs_reindex;
     bool refutes_epochs;
     struct offset_range refuted; /* the offset before `range`, if refutes_border() has found it wrong */
@@ -287,14 +285,13 @@ static bool refutes_epochs(const struct repair *r, const struct batch_view *v)
            v->leader_epoch != epochs_at(log_epochs(r->task.view), v->base_offset);
 }
 
-/* True if a batch that its source trusts shows that ours before the range is wrong: it crosses the range's start, or has a lower epoch. */
+/* True if a source's batch shows that ours before the range is wrong: it crosses the range's start, or has a lower epoch. */
 static bool refutes_border(const struct repair *r, const struct batch_view *v)
 {
     const bool overlaps = !last_fresh(r) && v->base_offset < r->range.first;
 
     return r->order.method == REPAIR_COPY && (overlaps || v->leader_epoch < epoch_before_range(r)) &&
-           range_is_empty(
-               range_intersection(r->piece.suspect, (struct offset_range){v->base_offset, r->offset + 1})) &&
+
            batch_crc_ok(v);
 }
 
@@ -442,17 +439,12 @@ static void on_switched(struct log_task *task)
 
     r->outcome = OUTCOME_INSTALLED;
     state->repairs++;
-    /* Suspect batches may have brought the producers of another log, and a missed marker leaves its transaction open. */
-    if (r->needs_reindex || log_missed_purges_below(log) > 0 ||
-        !range_is_empty(range_intersection(log_suspect_offsets(log), r->range)))
+    /* A missed marker leaves its transaction open. */
+    if (r->needs_reindex || log_missed_purges_below(log) > 0)
         state->reindex_from = lower(state->reindex_from, r->range.first);
     if (r->order.method == REPAIR_MATCH)
         return;
     log->manifest.amendments++;
-    /* No row has confirmed Kafka's batches, or those that a fill has kept. */
-    if (r->order.accepts_kafka || (r->order.method == REPAIR_FILL && log_is_verified(log)))
-        r->suspect = r->range;
-    log_mark_suspect(log, range_intersection(r->suspect, r->range));
     if (r->is_compacted) {
         log_set_compacted(log);
         log_note_purges(log, r->range.end);
@@ -572,7 +564,6 @@ void repair_supply(struct repair *r, const struct repair_piece *piece)
     if (!batch_head(piece->batches, &v) && v.last_offset >= r->offset)
         next = v.base_offset > r->offset ? v.base_offset : v.last_offset + 1;
     r->lacking_end = lower(r->lacking_end, next);
-    r->suspect = range_span(r->suspect, piece->suspect);
     r->piece = *piece;
     r->needs_piece = false;
     r->n_asked++;

@@ -31,7 +31,7 @@ struct repair_order {
     int n_sources;               /* each piece is asked of source 0 first */
     bool prefers_sources;        /* REPAIR_MATCH: to the log's own batches */
     bool accepts_gaps;           /* of a source; otherwise that source lacks the offsets */
-    bool accepts_kafka;          /* REPAIR_COPY: from Kafka. The copy is suspect */
+    bool accepts_kafka;          /* REPAIR_COPY: from Kafka */
     bool accepts_diverged;       /* REPAIR_FILL: sources whose logs may not be a part of the leader's */
     int64_t loaded_end;          /* for that: the log's end as it was found on the disk */
     /* A diverged source's batch must have the leader epoch that the log expects. Where that is unknown, the previous batch's counts,
@@ -45,7 +45,6 @@ struct repair_order {
 /* What a source has from the offset that it was asked for up to `end`. */
 struct repair_piece {
     int64_t end;
-    struct offset_range suspect; /* by the source */
     bool may_diverge;     /* then a batch counts only with the leader epoch that the log expects there */
     int64_t shared_below; /* the source doesn't diverge before this offset */
     bool is_lacking;      /* they are damaged, deleted, or beyond its end */

@@ -67,9 +67,7 @@ enum err segment_scan_next(struct segment_walk *w, struct manifest_row *seen, st
     return segment_scan_count(w, seen, segment_walk_batch(w, v), v);
 }
 
-/* `digests` may be NULL. */
-static enum err scan_and_list(struct segment *s, struct manifest_row *seen, int64_t end,
-                              struct bytes *digests)
+enum err segment_scan_to(struct segment *s, struct manifest_row *seen, int64_t end)
 {
     struct segment_walk w;
     struct batch_view v;
@@ -77,18 +75,10 @@ static enum err scan_and_list(struct segment *s, struct manifest_row *seen, int6
 
     if (err)
         return err;
-    while ((!err || err == E_CORRUPT_MESSAGE) && w.at < end) {
+    while ((!err || err == E_CORRUPT_MESSAGE) && w.at < end)
         err = segment_scan_next(&w, seen, &v);
-        if (!err && digests && w.at <= end)
-            digests_add(digests, &v);
-    }
     segment_walk_close(&w);
     return err == E_EOF || err == E_CORRUPT_MESSAGE ? E_OK : err;
-}
-
-enum err segment_scan_to(struct segment *s, struct manifest_row *seen, int64_t end)
-{
-    return scan_and_list(s, seen, end, NULL);
 }
 
 enum err log_check_segment(struct log *log, int64_t *offset)
@@ -225,8 +215,7 @@ static enum err narrow_by_marks(struct segment *s, struct bracket *b)
 }
 
 /* Scans from a known row before the read to one after it. */
-static enum err compare_with_row(struct segment *s, int64_t offset, int64_t at, int64_t end,
-                                 struct bytes *digests)
+static enum err compare_with_row(struct segment *s, int64_t offset, int64_t at, int64_t end)
 {
     struct bracket b = {offset, at, end, .before = manifest_row_empty(s->base), .after = s->row};
     enum err err = E_OK;
@@ -234,8 +223,6 @@ static enum err compare_with_row(struct segment *s, int64_t offset, int64_t at, 
     narrow_bracket(&b, s->past_rows.v, s->past_rows.n);
     if (b.after.size - b.before.size > 2 * (end - at + MARK_BYTES))
         err = narrow_by_marks(s, &b);
-    if (!err && !s->damage && digests && !(err = segment_scan_to(s, &b.before, at)))
-        err = scan_and_list(s, &b.before, end, digests);
     if (!err && !s->damage)
         err = segment_scan_to(s, &b.before, b.after.size);
     if (!err && !s->damage && !manifest_rows_match(&b.before, &b.after))
@@ -243,8 +230,7 @@ static enum err compare_with_row(struct segment *s, int64_t offset, int64_t at, 
     return err;
 }
 
-static enum err walk_headers(struct segment *s, const struct batch_view *first, int64_t at, int64_t *end,
-                             struct bytes *digests)
+static enum err walk_headers(struct segment *s, const struct batch_view *first, int64_t at, int64_t *end)
 {
     struct segment_walk w;
     struct batch_view v;
@@ -254,11 +240,8 @@ static enum err walk_headers(struct segment *s, const struct batch_view *first, 
         return err;
     w.at = at;
     w.next = first->base_offset;
-    if (digests) /* a scan may have listed some before it found damage */
-        digests->len = 0;
-    while (w.at < *end && !(err = segment_walk_head(&w, &v)))
-        if (digests && w.at <= *end && w.at <= damage_next(s, at))
-            digests_add(digests, &v);
+    while (!err && w.at < *end)
+        err = segment_walk_head(&w, &v);
     segment_walk_close(&w);
     if (damage_next(s, at) < *end)
         *end = damage_next(s, at);
@@ -287,14 +270,14 @@ enum err segment_check_headers(struct segment *s, int64_t offset, const struct b
     *end = *end < end_max ? *end : end_max;
     cold_expect(s, (size_t)(*end - at));
     if (!segment_has_row(s))
-        return walk_headers(s, first, at, end, limits->digests);
-    err = s->damage ? E_OK : compare_with_row(s, offset, at, *end, limits->digests);
+        return walk_headers(s, first, at, end);
+    err = s->damage ? E_OK : compare_with_row(s, offset, at, *end);
     if (err || !s->damage)
         return err;
-    if (!limits->checks_header) /* rule 4 of digests.h: a producer may be waiting for this copy */
+    if (limits->needs_whole_segment)
         return refuse_damaged(s);
     /* Without gaps, a walk knows each offset and epoch. But a file of the wrong size may be another log's, whose first batches fit by chance. */
-    if (limits->accepts_suspect || (!s->row.compacted && (size == s->row.size || s->preallocated)))
-        return walk_headers(s, first, at, end, limits->digests);
+    if (limits->is_for_follower || (!s->row.compacted && (size == s->row.size || s->preallocated)))
+        return walk_headers(s, first, at, end);
     return refuse_damaged(s);
 }

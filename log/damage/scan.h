@@ -8,7 +8,7 @@
  * 4. A scan for a copy may begin at a row that the segment had earlier. So a follower that lacks little causes a short scan.
  *
  * Limit:  no scan can confirm a segment with known damage. Its good batches are still handed out,
- *         because they may be the last copy. A replica that takes them suspects them (suspect.h).
+ *         because they may be the last copy. A valid batch of another log would pass among them.
  * Loop:   the log's.
  * Memory: a segment that segment_check_headers() had to scan keeps a row for each 256 KB, until the next segment is scanned.
  *         The past rows of a segment of 1 GB take less than 2 KB. */
@@ -28,7 +28,7 @@ enum err segment_scan_count(struct segment_walk *w, struct manifest_row *seen, e
 enum err segment_scan_to(struct segment *s, struct manifest_row *seen, int64_t end);
 
 /* log_limits.checks_header, for a read from `offset` that has found `first` at the position `at`, and ends at *end.
- * It may lower *end, and lists limits->digests. */
+ * It may lower *end. */
 enum err segment_check_headers(struct segment *s, int64_t offset, const struct batch_view *first, int64_t at,
                                const struct log_limits *limits, int64_t *end);
 /* Scans the segment at *offset, and advances that to the next one, or to INT64_MAX. It waits for the disk.

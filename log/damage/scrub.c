@@ -3,7 +3,6 @@
 #include "log/damage/abort_check.h"
 #include "log/damage/damage.h"
 #include "log/damage/scan.h"
-#include "log/damage/suspect.h"
 #include "log/log_internal.h"
 #include "log/recovery/recovery.h"
 #include "log/segment/aborted.h"
@@ -382,8 +381,6 @@ static enum err save_progress(struct log_scrub *scrub)
     }
     segment_scans_drop(s);
     scrub->is_partial = !scrub->active && is_at_empty_segment(s->log, scrub->next);
-    if (copy->damage && !needs_repair(copy)) /* its row can't be checked, so the other replicas have to do */
-        log_mark_suspect(s->log, (struct offset_range){s->base, s->row.end});
     if (needs_repair(copy) || s->preallocated)
         return E_OK;
     err = trim_file(copy, SEGMENT_LOG, s->size);

@@ -8,7 +8,6 @@
 #include "base/cover.h"
 #include "log/clean/purges.h"
 #include "log/damage/damage.h"
-#include "log/damage/suspect.h"
 #include "log/recovery/reader.h"
 #include "log/recovery/recovery.h"
 #include "log/set_aside.h"
@@ -318,7 +317,7 @@ enum err recovery_adopt_files(struct recovery *r)
         struct segment *s = log->segments[i];
 
         if (a.is_unbroken && from->is_replicated)
-            log_mark_suspect(log, (struct offset_range){s->base, s->row.end});
+            log->manifest.recovered_tail.end = s->row.end;
         s->unscanned = !a.is_unbroken && s->row.end > s->base;
         log->manifest.compacted |= a.is_unbroken && s->row.compacted;
         if (s->unscanned || s->row.compacted)

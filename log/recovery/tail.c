@@ -1,10 +1,9 @@
 /* Recovers what was appended since the last checkpoint. No CRC covers a batch's offset and leader epoch, so a batch counts only if it
  * continues the offsets, and its epoch doesn't fall. The log ends at the first one that doesn't count.
  *
- * Batches that count may still be another log's, so the other replicas have to confirm them (log/damage/suspect.h). */
+ * The epoch of a batch that counts may still be wrong: see rule 8 of log/manifest.h. */
 #include "base/cover.h"
 #include "log/damage/scan.h"
-#include "log/damage/suspect.h"
 #include "log/recovery/reader.h"
 #include "log/recovery/recovery.h"
 #include "log/recovery/torn.h"
@@ -129,7 +128,8 @@ static void add_batch(struct segment *s, const struct batch_view *v)
     segment_extend_row(s, v);
     log->manifest.dirty |= begins_epoch;
     if (log->opening->is_replicated)
-        log_mark_suspect(log, (struct offset_range){v->base_offset, v->last_offset + 1});
+        log->manifest.recovered_tail = range_span(log->manifest.recovered_tail,
+                                                  (struct offset_range){v->base_offset, v->last_offset + 1});
     log->env->counters.recovered_bytes += v->len;
 }
 
@@ -177,73 +177,14 @@ static enum err scan_segment(struct segment *s)
     return err == E_EOF || err == E_CORRUPT_MESSAGE ? E_OK : err;
 }
 
-/* Nothing is appended after a clean stop. But the disk may have put a checkpoint file back, so all of them must agree on that end. */
-static bool was_closed_at(const struct recovery *r, const struct segment *s)
-{
-    const struct log_start *from = r->from;
-
-    return from->past.clean && from->is_replicated &&
-           from->tip.manifest_crc == r->log->manifest.tip.manifest_crc &&
-           from->tip.active.row.end == s->row.end && from->recovery_point == s->row.end &&
-           from->hw <= s->row.end;
-}
-
-/* True if the row ends with a valid batch that isn't its own. A batch that is merely damaged says nothing about those after it. */
-static bool ends_with_misdirected_batch(const struct segment *s, struct batch_reader *reader)
-{
-    const int64_t at = s->row.size - s->row.last_len;
-    struct batch_view v;
-
-    return !s->unscanned && at >= 0 && !batch_reader_head(reader, at, &v) && v.len == s->row.last_len &&
-           v.crc != s->row.last_crc && !batch_reader_check_crc(reader, at, &v);
-}
-
-/* The same power cut may have taken acknowledged records from all other replicas. */
-static bool may_have_last_copy(const struct recovery *r)
-{
-    return r->from->is_replicated && has_lost_power(r) && !r->log->config->durable;
-}
-
-/* Finds out whether the batches after the manifest's last row can't be this log's. Nothing else on that disk is believed then. */
-static enum err check_tail_is_misdirected(const struct recovery *r, struct segment *s, bool *is_misdirected)
-{
-    struct batch_reader reader;
-    struct batch_view next;
-    bool has_tail;
-    enum err err;
-
-    if (!listing_has_file(&r->listing, s->base, SEGMENT_LOG))
-        return E_OK;
-    if ((err = segment_open_reader(s, &reader)))
-        return err;
-    has_tail = s != log_active(r->log) || !batch_reader_head(&reader, s->row.size, &next);
-    if (has_tail && ends_with_misdirected_batch(s, &reader)) {
-        COVER(tail_follows_a_misdirected_batch);
-        ranges_add(&log_damage_edit(r->log)->ranges, r->log->env->heap,
-                   (struct offset_range){s->base, s->row.end});
-        *is_misdirected = !may_have_last_copy(r);
-    } else if (has_tail && was_closed_at(r, s)) {
-        COVER(tail_follows_a_clean_stop);
-        r->log->manifest.unverified = r->log->manifest.dirty = *is_misdirected = true;
-    }
-    batch_reader_close(&reader);
-    return E_OK;
-}
-
 enum err recovery_scan_tail(struct recovery *r, uint32_t i)
 {
     struct log *log = r->log;
-    bool is_misdirected = false;
-    enum err err = check_tail_is_misdirected(r, log->segments[i], &is_misdirected);
 
-    if (err)
-        return err;
-    if (is_misdirected)
-        return (err = recovery_cut_segment(r, log->segments[i])) ? err : recovery_drop_segments(r, i + 1);
     for (;; i++) {
         struct segment *s = log->segments[i];
+        enum err err = listing_has_file(&r->listing, s->base, SEGMENT_LOG) ? E_OK : segment_create_log(s);
 
-        err = listing_has_file(&r->listing, s->base, SEGMENT_LOG) ? E_OK : segment_create_log(s);
         if (err || (err = scan_segment(s)) || (err = recovery_cut_segment(r, s)))
             return err;
         if (i + 1 == log->segments_n || log->segments[i + 1]->base != s->row.end)

@@ -1,7 +1,7 @@
 /* Finds batches in one segment, by offset or by time, and reads them in order.
  *
  * 1. A batch is good if its CRC holds, its offset follows the batch before, and its leader epoch is the one that the log has for that offset.
- *    Only a segment that is compacted, or has no row yet, may have gaps. If the log remembers its digest, it must have that too.
+ *    Only a segment that is compacted, or has no row yet, may have gaps.
  * 2. A walk over headers believes a length if the next header is where it points. Otherwise the CRC decides.
  * 3. After damage a walk goes on only where the damaged header, the index, or the segment's current or checkpointed row points to a
  *    good batch. It never searches, because a record's value may look like a batch. */
@@ -87,8 +87,7 @@ static enum err read_header_at(struct segment_walk *w, int64_t at, struct batch_
     if (err)
         return err;
     if (batch_head(in, v) || v->base_offset < w->s->base || v->last_offset >= w->end ||
-        v->count - 1 > v->last_offset_delta || (int64_t)v->len > w->s->size - at ||
-        log_contradicts_header(w->s->log, v))
+        v->count - 1 > v->last_offset_delta || (int64_t)v->len > w->s->size - at)
         return E_CORRUPT_MESSAGE;
     epoch = epochs_at(&w->s->log->epochs, v->last_offset);
     return v->leader_epoch == epoch || epoch < 0 || w->s->log->is_metadata ? E_OK : E_CORRUPT_MESSAGE;

@@ -281,20 +281,6 @@ static bool is_online(const struct changer *c, const struct change *ch, int32_t 
     return broker_is_active(c->tip, id) && has_online_directory(ch, image_broker(c->tip, id));
 }
 
-bool changer_needs_for_comparison(const struct changer *c, const struct change *ch, int32_t id)
-{
-    const struct broker_health *a = c->out->rules->health;
-
-    if (!is_online(c, ch, id))
-        return false;
-    if (ids_has(ch->old.adding, id) && health_is_suspect(a, &ch->old, id))
-        return false; /* it can't vouch for its batches, and keeps its files too */
-    for (int i = 0; i < ch->isr.n; i++)
-        if (health_may_be_suspect(a, &ch->old, ch->isr.v[i]))
-            return true;
-    return false;
-}
-
 bool changer_may_remove(const struct changer *c, const struct change *ch, struct ids gone)
 {
     const struct ids staying = ids_without(c->out, ch->isr, gone);
@@ -305,8 +291,6 @@ bool changer_may_remove(const struct changer *c, const struct change *ch, struct
         const bool may_have_only_copy = is_witness || !ids_has(ch->old.adding, gone.v[i]);
 
         if (is_witness && !is_enough)
-            return false;
-        if (changer_needs_for_comparison(c, ch, gone.v[i]))
             return false;
         if (may_have_only_copy && image_broker(c->tip, gone.v[i]) &&
             !are_enough_whole(c, ch, staying, ids_has(ch->isr, gone.v[i]) || is_online(c, ch, gone.v[i])))

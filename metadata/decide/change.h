@@ -97,11 +97,9 @@ void changer_depose_blocking_leader(struct changer *c, struct change *ch); /* ap
  * health as a leader. */
 enum replica_health changer_health(const struct changer *c, const struct change *ch, int32_t id,
                                    int32_t leader);
-/* True if replica `id` must stay because the ISR has suspect batches. They may all come from one bad disk, and it may have the right ones. */
-bool changer_needs_for_comparison(const struct changer *c, const struct change *ch, int32_t id);
 /* False if removing these replicas would leave no witness in the ISR, or delete a copy of the acknowledged records and leave fewer than
  * min.insync.replicas in sync. One power cut could then lose those records. Also false while too few of those that stay are whole:
- * they may need the others for their repair. An unregistered broker isn't waited for. And false while one of them is needed for a comparison. */
+ * they may need the others for their repair. An unregistered broker isn't waited for. */
 bool changer_may_remove(const struct changer *c, const struct change *ch, struct ids gone);
 /* Completes a reassignment if possible, elects a leader, and writes the record. false: nothing has changed. */
 bool changer_emit_change(struct changer *c, struct change *ch);

@@ -82,8 +82,7 @@ static struct api_error check_and_start(struct changer *c, struct change *ch, st
 static bool may_cancel_uncleanly(const struct changer *c, const struct change *ch)
 {
     for (int i = 0; i < ch->old.adding.n; i++)
-        if (changer_needs_for_comparison(c, ch, ch->old.adding.v[i]) ||
-            (is_witness_of(&ch->old, ch->old.adding.v[i]) && witnesses_are_kept(c->tip, ch->old.replicas)))
+        if (is_witness_of(&ch->old, ch->old.adding.v[i]) && witnesses_are_kept(c->tip, ch->old.replicas))
             return false;
     return c->unclean_allowed;
 }

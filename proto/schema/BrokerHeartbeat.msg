@@ -50,8 +50,8 @@ request
         Damage             []Range  0+
             FirstOffset    int64    0+
             EndOffset      int64    0+
-    # Verified replicas with batches that have yet to be compared (log/damage/suspect.h). The limit is that of UnverifiedReplicas.
-    SuspectReplicas        []Replica  0+  tag=0x7007
+    # Only weir 0.3.0 sends this list. It is ignored.
+    Retired                []Replica  0+  tag=0x7007
     struct Replica
         TopicId            uuid     0+
         PartitionIndex     int32    0+

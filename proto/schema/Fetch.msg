@@ -31,8 +31,8 @@ request
         TopicId                 uuid              13+   ignorable
         Partitions              []int32           7+
     RackId                      string            11+   ignorable
-    # weir's own: the follower asks for Digests.
-    WantsDigests                bool              12+   tag=0x7000 ignorable
+    # weir's own: the follower knows weir's own fields of the response.
+    RunsWeir                    bool              12+   tag=0x7000 ignorable
 
 response
     ThrottleTimeMs                int32                     1+    ignorable
@@ -63,10 +63,9 @@ response
             Records               records?                  0+
             # weir's own, after OwesEpoch: the follower has all records of earlier epochs, and may store this one.
             HasReachedEpoch       bool                      12+   tag=0x7000
-            # weir's own: from this offset on, only the leader's disk vouches for Records (log/damage/suspect.h).
-            SuspectFrom           int64                     12+   tag=0x7001 default=-1 ignorable
-            # weir's own: of the batches that Records must begin with (log/digests.h).
-            Digests               bytes?                    12+   tag=0x7002 default=null ignorable
+            # Only weir 0.3.0 sends these two. They are ignored.
+            Retired1              int64                     12+   tag=0x7001 ignorable
+            Retired2              bytes?                    12+   tag=0x7002 default=null ignorable
             # weir's own: tombstones or markers may have been purged from Records (log/clean/purges.h).
             MayBePurged           bool                      12+   tag=0x7003 ignorable
     NodeEndpoints                 []NodeEndpoint            16+   tag=0

@@ -28,7 +28,8 @@ response
     IsDamaged         bool   0+  tag=4
     MayBeCompacted    bool   0+  tag=5
     HeadersCrc        int64  0+  tag=6 default=-1
-    SuspectFirst      int64  0+  tag=7
-    SuspectEnd        int64  0+  tag=8
+    # Only weir 0.3.0 sends these two. They are ignored.
+    Retired1          int64  0+  tag=7
+    Retired2          int64  0+  tag=8
     MissedPurgesBelow int64  0+  tag=9
     IsRepairing       bool   0+  tag=10

@@ -29,7 +29,7 @@ static void follower_begin(struct request *r, struct fetch_reader *reader)
     reader->is_broker = authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME);
     if (!reader->is_broker)
         return;
-    reader->wants_digests = in->wants_digests;
+    reader->runs_weir = in->runs_weir;
     request_exempt_from_quota(r);
     lost_brokers_remove(r->net->node->lost_brokers, reader->replica);
 }
@@ -103,18 +103,12 @@ static enum err compare_logs(const struct fetch_read *read)
     return answer.verdict == FOLLOW_OUT_OF_RANGE ? E_OFFSET_OUT_OF_RANGE : E_OK;
 }
 
-/* Producers wait for a member of the ISR, so nothing is withheld from it. */
-static void mark_or_withhold_suspect(const struct fetch_read *read, struct replica *follower)
+/* No row confirms the good batches of a damaged segment, so a follower waits while the repair makes progress. After that, the repair may
+ * need this follower. Producers wait for a member of the ISR, so nothing is withheld from such a member. */
+static void withhold_during_repair(const struct fetch_read *read, const struct replica *follower)
 {
-    struct fetch_records *records = read->part->records;
-    const int64_t offset = read->part->offset;
-
-    if (records->is_search)
-        return;
-    records->suspect_from = partition_suspect_from(read->partition, offset, &records->range);
-    follower->stuck_at = records->suspect_from == offset && records->range.base_offset < offset ? offset : 0;
-    if (records->suspect_from >= 0 && !follower->in_isr &&
-        partition_withholds_suspect(read->owner->partitions, read->partition))
+    if (read->part->records->range.is_unchecked && !follower->in_isr &&
+        partition_is_repairing(read->partition))
         fetch_part_drop_records(read->part, read->owner->node->heap, read->found);
 }
 
@@ -133,7 +127,7 @@ static bool holds_enough_files(const struct fetch_read *read)
 static int64_t max_bytes_to_send(const struct fetch_read *read)
 {
     const int32_t segment_bytes = partition_settings(read->partition)->segment_bytes;
-    const bool may_be_kafka = !read->reader->wants_digests;
+    const bool may_be_kafka = !read->reader->runs_weir;
 
     return may_be_kafka && segment_bytes < read->part->max_bytes ? segment_bytes : read->part->max_bytes;
 }
@@ -181,8 +175,8 @@ static enum err follower_read(const struct fetch_read *read)
     if (part->records) {
         part->records->is_throttled = is_throttled;
         part->records->is_backlog = is_backlog;
-        part->records->may_be_purged = reader->wants_digests && part->offset < partition_purged_below(p);
-        mark_or_withhold_suspect(read, follower);
+        part->records->may_be_purged = reader->runs_weir && part->offset < partition_purged_below(p);
+        withhold_during_repair(read, follower);
     }
     return err;
 }

@@ -67,13 +67,11 @@ enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, i
     struct fetch_part *part = read->part;
     struct heap *heap = read->owner->node->heap;
     struct aborted_list aborted = {.heap = heap};
-    struct bytes digests = {.heap = heap};
     const struct log_limits limits = {.up_to = up_to,
                                       .max_bytes = (size_t)max_bytes,
                                       .min_one = true,
                                       .checks_header = must_check_headers(read),
-                                      .accepts_suspect = true,
-                                      .digests = read->reader->wants_digests ? &digests : NULL,
+                                      .is_for_follower = read->reader->is_broker,
                                       .aborted = read->reader->reads_committed ? &aborted : NULL};
     struct log_range range;
     enum err err;
@@ -95,16 +93,11 @@ enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, i
     }
     if (!range.file) {
         vector_drop(heap, &aborted);
-        bytes_drop(&digests);
         return err;
     }
     part->records = heap_alloc(heap, sizeof(*part->records));
-    *part->records = (struct fetch_records){.range = range,
-                                            .held_in = read->reader->files,
-                                            .aborted = aborted,
-                                            .digests = digests,
-                                            .suspect_from = -1,
-                                            .is_search = err == E_COLD};
+    *part->records = (struct fetch_records){
+        .range = range, .held_in = read->reader->files, .aborted = aborted, .is_search = err == E_COLD};
     part->is_idle = false;
     /* A range ends with its block of the bucket, so waiting for min.bytes wouldn't make it longer. */
     read->found->is_urgent |= !err && part->offset < partition_local_start(read->partition);
@@ -119,7 +112,6 @@ void fetch_part_drop_records(struct fetch_part *part, struct heap *heap, struct 
     count_records(found, part->records, -1);
     log_range_drop(&part->records->range);
     vector_drop(heap, &part->records->aborted);
-    bytes_drop(&part->records->digests);
     heap_free(heap, part->records);
     part->records = NULL;
 }

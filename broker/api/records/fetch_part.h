@@ -11,8 +11,6 @@ struct fetch_records {
     struct log_range range;
     struct held_files *held_in;
     struct aborted_list aborted; /* for read_committed */
-    struct bytes digests;        /* for a follower that wants them */
-    int64_t suspect_from;        /* for a follower: partition_suspect_from() */
     bool may_be_purged;          /* for a follower: log/clean/purges.h */
     bool is_search;    /* `range` isn't the records yet, but what the log needs in memory to find them */
     bool is_throttled; /* they count against leader.replication.throttled.rate */
@@ -62,8 +60,8 @@ struct fetch_reader {
     const struct fetch_kind *kind;
     int32_t replica; /* -1: a consumer */
     int64_t replica_epoch;
-    bool is_broker;     /* a follower that has CLUSTER_ACTION */
-    bool wants_digests; /* log/digests.h */
+    bool is_broker; /* a follower that has CLUSTER_ACTION */
+    bool runs_weir; /* a follower that knows weir's own fields */
     bool reads_committed;
     bool may_read_followers;  /* KIP-392 */
     bool is_malformed;        /* max.bytes is negative, or the isolation level unknown */

@@ -3,7 +3,6 @@
 #include "broker/api/records/new_leaders.h"
 #include "broker/request/net.h"
 #include "broker/request/net_counts.h"
-#include "log/digests.h"
 #include "proto/schema/Fetch.h"
 
 /* ---- max.bytes ---- */
@@ -141,15 +140,6 @@ static void fill_aborted_transactions(struct request *r, const struct aborted_li
     }
 }
 
-/* max.bytes may have cut the range. A follower expects no more digests than there can be batches. */
-static struct slice copy_digests(struct request *r, const struct fetch_records *records)
-{
-    const size_t max = records->len / BATCH_HEAD * DIGEST_BYTES;
-    const size_t len = records->digests.len < max ? records->digests.len : max;
-
-    return len > 0 ? arena_copy(&r->arena, slice_of(records->digests.p, len)) : SLICE("");
-}
-
 static void fill_records(struct response *x, struct fetch_part *part, struct FetchResponse_PartitionData *out)
 {
     struct request *r = x->r;
@@ -160,10 +150,7 @@ static void fill_records(struct response *x, struct fetch_part *part, struct Fet
                                .observer = x->observes ? fetch_tls_observer(r, part) : NULL};
 
     out->records = request_attach_range(r, &range);
-    out->suspect_from = records->suspect_from;
     out->may_be_purged = records->may_be_purged;
-    if (x->reader->wants_digests)
-        out->digests = copy_digests(r, records);
     if (records->aborted.n > 0)
         fill_aborted_transactions(r, &records->aborted, out);
     net_counts_add_read(net_counts(r->net->net), r->net->image, &part->id.topic_id, records->len,

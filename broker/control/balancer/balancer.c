@@ -197,8 +197,7 @@ static void on_decided(struct ctl_request *ctl, enum err err)
     if (r->done.stuck.n > 0 && !s->obstacle)
         s->obstacle = arena_printf(
             &r->arena,
-            "the move of %s can't be cancelled, because too few of its other replicas are in sync and whole, "
-            "or they are being compared after a crash",
+            "the move of %s can't be cancelled, because too few of its other replicas are in sync and whole",
             partition_name(r, &r->done.stuck.v[0]));
     log_decision(r);
     log_changes(b->o.node->io, b->last ? &b->last->plan : &(struct round_plan){0}, &r->plan);

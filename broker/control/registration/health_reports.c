@@ -19,7 +19,6 @@ struct health_reports {
     VECTOR(struct set_aside_report) set_aside;
     struct map damaged;    /* partition id → struct damage_report, oldest first */
     struct map unverified; /* likewise */
-    struct map suspect;    /* likewise */
     struct map offline;    /* partition_id → struct offline_report */
     VECTOR(struct health_wait) waits;
     int n_waits_sent; /* the first ones, which are older than the last heartbeat */
@@ -119,11 +118,7 @@ static bool set_replica(struct health_reports *a, const struct damage_report *no
 
     list_replica(a, &a->damaged, now, now->damage >= REPLICA_DAMAGED);
     list_replica(a, &a->unverified, now, now->damage == REPLICA_UNVERIFIED);
-    list_replica(a, &a->suspect, now, now->damage == REPLICA_SUSPECT);
-    if (now->damage == REPLICA_SUSPECT && a->suspect.count > UNVERIFIED_REPLICAS_MAX)
-        return a->damaged.count != n_damaged;
-    return now->damage != REPLICA_WHOLE || a->damaged.count != n_damaged ||
-           a->unverified.count + a->suspect.count == 0;
+    return now->damage != REPLICA_WHOLE || a->damaged.count != n_damaged || a->unverified.count == 0;
 }
 
 static void free_offline(struct health_reports *a, struct offline_report *r)
@@ -184,7 +179,7 @@ static void report_receive(struct msg *msg)
 bool health_reports_any(const struct health_reports *a)
 {
     return a->directories.n > 0 || a->leaders.n > 0 || a->damaged.count > 0 || a->unverified.count > 0 ||
-           a->suspect.count > 0 || a->offline.count > 0;
+           a->offline.count > 0;
 }
 
 static void fill_directories(const struct health_reports *a, struct arena *arena,
@@ -255,7 +250,6 @@ void health_reports_fill(const struct health_reports *a, struct arena *arena,
     fill_directories(a, arena, out);
     fill_replicas(a, arena, out);
     out->unverified_replicas.v = copy_replicas(&a->unverified, arena, &out->unverified_replicas.n);
-    out->suspect_replicas.v = copy_replicas(&a->suspect, arena, &out->suspect_replicas.n);
     out->unreachable_leaders.v = copy_leader_ids(a, arena);
     out->unreachable_leaders.n = a->leaders.n;
 }
@@ -295,7 +289,6 @@ struct health_reports *health_reports_new(struct node *node, struct loop *contro
     map_init(&a->offline, a->heap, seed);
     map_init(&a->damaged, a->heap, seed);
     map_init(&a->unverified, a->heap, seed);
-    map_init(&a->suspect, a->heap, seed);
     return a;
 }
 
@@ -315,7 +308,6 @@ void health_reports_drop(struct health_reports *a)
 {
     drop_replicas(a, &a->damaged);
     drop_replicas(a, &a->unverified);
-    drop_replicas(a, &a->suspect);
     for (int i = 0; i < a->set_aside.n; i++)
         heap_free(a->heap, a->set_aside.v[i].partitions);
     vector_drop(a->heap, &a->set_aside);

@@ -1,5 +1,5 @@
 /* Keeps this broker's health problems, for its heartbeats and for the monitor: directories that are full or hang; replicas that are
- * offline, damaged, unverified or suspect; and leaders that it can't fetch from.
+ * offline, damaged or unverified; and leaders that it can't fetch from.
  * Loop:   the control loop. The changes arrive in node.health_inbox (node/reports.h).
  * Memory: one entry for each problem that is present. */
 #pragma once

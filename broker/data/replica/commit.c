@@ -7,7 +7,7 @@
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/replica/repair/repair.h"
 #include "broker/data/storage/write_back.h"
-#include "log/digests.h"
+#include "log/manifest.h"
 
 /* ---- the append ---- */
 
@@ -45,7 +45,6 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
     if (!err && a->origin == LOG_FROM_CLIENT && store_lacks_files(ps->store, p->open, 0))
         err = E_NOT_ENOUGH_REPLICAS;
     a->leader_epoch = p->rep.leader_epoch;
-    a->has_followers = p->rep.n > 0;
     if (!err)
         err = log_append(p->log, a);
     if (err == E_FULL && log_directory(p->log)->full)
@@ -129,7 +128,7 @@ void partition_advance_hw(struct partitions *ps, struct partition *p)
 void partition_hw_rose(struct partitions *ps, struct partition *p)
 {
     (void)partition_last_stable(p); /* makes the log forget the transactions whose markers are replicated */
-    log_forget_digests(p->log, (struct offset_range){0, p->rep.hw});
+    log_confirm_tail(p->log, p->rep.hw);
     watchers_wake_all(p);
     store_offsets_changed(ps->store);
     waits_hw_rose(p);

@@ -1,8 +1,6 @@
 #include "broker/data/replica/export.h"
 #include "broker/data/replica/partitions_internal.h"
 #include "bucket/format/pack.h"
-#include "log/damage/suspect.h"
-#include "log/digests.h"
 #include <sys/param.h>
 
 static void take_step(struct record_reader *reader);
@@ -88,21 +86,15 @@ static void on_stretch_read(struct msg *call)
         take_step(&e->reader);
 }
 
-/* Lowers *end to the first offset that is in doubt. Fails if that is the next one. */
+/* Lowers *end to the high watermark. Fails if the next offset isn't committed, or is in doubt. */
 static enum err limit_to_trusted(struct batch_export *e, const struct partition *p, int64_t *end)
 {
-    const struct offset_range suspect = log_suspect_offsets(p->log);
 
     if (e->offset < log_start(p->log))
         return refuse(e, E_OFFSET_OUT_OF_RANGE, "its leader no longer has the records");
     if ((!log_is_verified(p->log) && e->offset < partition_unverified_end(p)) ||
         records_may_be_lost(p, e->offset, true))
         return refuse(e, E_OFFSET_NOT_AVAILABLE, "its log isn't verified yet");
-    if (suspect.first < suspect.end && e->offset < suspect.end && suspect.first < *end)
-        *end = suspect.first;
-    if (*end <= e->offset)
-        return refuse(e, E_OFFSET_NOT_AVAILABLE,
-                      "the other replicas have yet to confirm what a crash has left of its log");
     *end = p->rep.hw < *end ? p->rep.hw : *end;
     return *end > e->offset ? E_OK : refuse(e, E_OFFSET_NOT_AVAILABLE, "its records aren't committed yet");
 }
@@ -128,20 +120,18 @@ static enum err choose_stretch(struct batch_export *e, struct log *log)
     return err == E_OFFSET_NOT_AVAILABLE ? refuse(e, err, "its log isn't scanned yet") : err;
 }
 
-/* The log's own scan notes just where the damage is. If all of that lies before its start, only a follower's read has the segment repaired
- * (log/digests.h). So this function reads as a follower would, if there is a replica to repair from. */
+/* The log's own scan notes just where the damage is. If all of that lies before its start, the segment is repaired only
+ * if there is a replica to repair from. */
 static enum err locate_damage(struct batch_export *e, const struct partition *p)
 {
-    struct bytes digests = {.heap = e->owner->node->heap};
     const struct log_limits limits = {.up_to = INT64_MAX,
                                       .max_bytes = STRETCH_BYTES,
                                       .min_one = true,
-                                      .checks_header = p->rep.n == 0,
-                                      .digests = &digests};
+                                      .checks_header = true,
+                                      .needs_whole_segment = p->rep.n > 0};
     const enum err err =
         records_find(&e->reader, p, MAX(e->survey.of.before.end, log_start(p->log)), &limits);
 
-    bytes_drop(&digests);
     if (!err && log_damage(p->log)->n == 0 && e->survey.of.before.end < log_start(p->log))
         e->why = "its first segment is damaged among deleted records, so the rest can't be checked; delete "
                  "that too";

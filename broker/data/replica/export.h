@@ -4,7 +4,7 @@
  * Memory: one step of STRETCH_BYTES, or one larger batch. The struct and the pack are lent until `done`.
  * Cost:   it reads from the nearest row that the log knows (log/damage/stretch.h), so it never needs all of a segment for its new batches.
  * Always: 1. each batch has the right CRC, and a row of the manifest confirms its header
- *         2. no batch is suspect, and none has come from the disk of a log that is still unverified
+ *         2. no batch has come from the disk of a log that is still unverified
  *         3. offsets without a batch are passed over only if they can't be a loss
  *         4. what was added before an error is good, and damage is noted for repair */
 #pragma once
@@ -36,7 +36,7 @@ struct batch_export {
     size_t bytes;    /* taken since the start */
     /* Of the last batch that was taken; unchanged if there was none. */
     int32_t last_epoch;
-    uint32_t last_digest; /* log/digests.h */
+    uint32_t last_digest; /* batch_digest() */
 
     /* ---- export.c's own ---- */
     struct record_reader reader;

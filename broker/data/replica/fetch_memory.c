@@ -7,7 +7,7 @@ enum {
     RESERVE_PARTS = 2,
     RESPONSES_PER_POOL = 3,   /* at least */
     POOL_BYTES_MIN = 4 << 20, /* so that no batch within the default of max.message.bytes is oversized */
-    PORTIONS = RESPONSES_PER_POOL + 1, /* leaves room for the headers and digests of a response */
+    PORTIONS = RESPONSES_PER_POOL + 1, /* leaves room for the headers of a response */
     RESERVE_POLL_MS = 10,
     KEPT_MS = 1000
 };

@@ -6,7 +6,6 @@
 #include "broker/data/storage/throttle.h"
 #include "broker/node/lost_brokers.h"
 #include "broker/peer/channel.h"
-#include "log/digests.h"
 #include "net/backoff.h"
 #include "proto/schema/Fetch.h"
 
@@ -541,7 +540,7 @@ static struct FetchRequest *build_request(struct fetch_stream *s)
     in->max_wait_ms = wait_ms(s);
     in->min_bytes = fetch_pool_limit(s->buffer.pool, config_int(owner->config, C_replica_fetch_min_bytes));
     in->max_bytes = response_bytes_max(s);
-    in->wants_digests = true;
+    in->runs_weir = true;
     in->session_id = s->session;
     in->session_epoch = s->kind == STREAM_STEADY ? s->session_epoch : NO_SESSION;
     if (s->session_epoch == 0)
@@ -591,7 +590,6 @@ static void send_request(struct fetch_stream *s)
                                  .done = on_response};
     /* The leader sends its first batch whole, even if that is more than was asked for. */
     s->call.records_max = (size_t)in->max_bytes + (size_t)s->batch_max;
-    s->call.records_max += s->call.records_max / BATCH_HEAD * DIGEST_BYTES;
     s->call.records_max += (size_t)io_memory_max(s->ps->io) / LARGE_BATCH_SHARE;
     s->busy = true;
     channel_send(get_or_open_channel(s), &s->call);

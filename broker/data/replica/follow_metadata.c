@@ -3,7 +3,7 @@
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/replica/tier/tier.h"
 #include "config/settings.h"
-#include "log/damage/suspect.h"
+#include "log/manifest.h"
 
 static struct partition *find_loaded_partition(struct partitions *ps, const struct image_topic *topic,
                                                int32_t index)
@@ -176,13 +176,10 @@ static void delete_if_gone(void *arg, const struct image_topic *topic, const str
 
 /* The directory of a replica that was reassigned to another broker is renamed to -stray, and not deleted:
  *  - if this broker was down, as in Kafka. The metadata may be from a backup, and lack a later reassignment back to this broker;
- *  - if it wasn't active, or the replica is suspect. The controller may then not have waited for a comparison (metadata/decide/change.c). */
-static bool may_delete_reassigned(struct partitions *ps, const struct image_topic *topic, int32_t index)
+ *  - if it wasn't active. The controller hasn't waited then until the other replicas are verified (metadata/decide/change.c). */
+static bool may_delete_reassigned(const struct partitions *ps)
 {
-    const struct partition *p = find_loaded_partition(ps, topic, index);
-
-    return ps->follow_metadata.registered && ps->follow_metadata.has_stayed_active &&
-           (!p || range_is_empty(log_suspect_offsets(p->log)));
+    return ps->follow_metadata.registered && ps->follow_metadata.has_stayed_active;
 }
 
 static void on_partition_changed(void *arg, const struct image_topic *topic,
@@ -196,7 +193,7 @@ static void on_partition_changed(void *arg, const struct image_topic *topic,
         apply_replica_change(ps, topic, after, !before);
     else
         remove_replica(ps, topic, partition_index(after), E_NOT_LEADER_OR_FOLLOWER,
-                       may_delete_reassigned(ps, topic, partition_index(after)));
+                       may_delete_reassigned(ps));
 }
 
 /* A broker was fenced or unfenced, or has registered again: it may be a follower of partitions that are led here.

@@ -13,8 +13,8 @@
  * Epoch 0 begins at offset 0, and needs no entry. Nor does a single replica. */
 #include "base/cover.h"
 #include "broker/data/replica/partitions_internal.h"
-#include "log/damage/suspect.h"
 #include "log/dir/epoch_journal.h"
+#include "log/manifest.h"
 #include "metadata/election/reported_logs.h"
 
 struct entry_write {
@@ -28,7 +28,7 @@ static int64_t vouched_end(const struct log *log)
 {
     if (!log_is_verified(log) || log_damage(log)->n > 0)
         return 0;
-    return range_is_empty(log_suspect_offsets(log)) ? log_end(log) : log_suspect_offsets(log).first;
+    return range_is_empty(log_recovered_tail(log)) ? log_end(log) : log_recovered_tail(log).first;
 }
 
 void followed_epoch_load(struct partitions *ps, struct partition *p)
@@ -62,7 +62,7 @@ struct epoch_end partition_followed_epoch(const struct partition *p)
 
 int64_t followed_epoch_probe_end(const struct partition *p)
 {
-    return follow_probe_end(log_claim(p->log), &p->followed.entry, log_suspect_offsets(p->log));
+    return follow_probe_end(log_claim(p->log), &p->followed.entry, log_recovered_tail(p->log));
 }
 
 bool partition_is_written_by_kafka(const struct partition *p)
@@ -98,6 +98,7 @@ static void on_entry_written(struct msg *call)
         epochs_drop(&p->followed.entry);
         p->followed = (struct partition_followed){.entry = e->write.epochs,
                                                   .stored_epoch = epochs_latest(&e->write.epochs)};
+        log_confirm_tail(p->log, p->rep.hw);
         if (p->rep.role == ROLE_LEADER) {
             partition_advance_hw(ps, p);
             isr_admit_followers(ps, p);

@@ -5,9 +5,8 @@
 #include "broker/data/storage/write_back.h"
 #include "broker/peer/channel.h"
 #include "log/clean/purges.h"
-#include "log/damage/suspect.h"
-#include "log/digests.h"
 #include "log/dir/old_format.h"
+#include "metadata/program.h"
 #include "proto/schema/ListOffsets.h"
 
 void follower_begin_epoch(struct partition *p)
@@ -84,12 +83,6 @@ static void note_agreement(struct partitions *ps, struct partition *p)
     }
 }
 
-/* Kafka sends no digests. */
-static struct slice confirmed_records(const struct FetchResponse_PartitionData *in)
-{
-    return in->digests.p ? digests_confirm(in->digests, in->records) : in->records;
-}
-
 /* The response has no error, OFFSET_OUT_OF_RANGE or OFFSET_MOVED_TO_TIERED_STORAGE. */
 static struct follow_answer read_answer(const struct partition *p,
                                         const struct FetchResponse_PartitionData *in)
@@ -106,11 +99,10 @@ static struct follow_answer read_answer(const struct partition *p,
             err_of_wire(in->error_code) == E_OFFSET_OUT_OF_RANGE ? FOLLOW_OUT_OF_RANGE : FOLLOW_OFFLOADED;
     else if (a.diverging.epoch >= 0)
         a.verdict = FOLLOW_DIVERGES;
-    else if (!batch_view(confirmed_records(in), &first) &&
+    else if (!batch_view(in->records, &first) &&
              (first.base_offset >= log_end(p->log) || batch_crc_ok(&first)))
         a.batch = (struct offset_range){first.base_offset,
                                         first.last_offset + 1}; /* an append checks the CRC itself */
-    a.is_batch_suspect = in->suspect_from >= 0 && in->suspect_from < a.batch.end && first.count > 0;
     return a;
 }
 
@@ -165,7 +157,8 @@ static void note_purges(struct partitions *ps, struct partition *p,
     int64_t gaps_end = 0;
     struct batch_view v;
 
-    if (!log_settings(p->log)->cleanup_compact || (in->digests.p && !in->may_be_purged))
+    if (!log_settings(p->log)->cleanup_compact ||
+        (program_of_node(ps->owner->image, p->rep.leader) == PROGRAM_WEIR && !in->may_be_purged))
         return;
     for (int64_t end = log_end(p->log); !batch_next(&batches, &v); end = v.last_offset + 1)
         if (batch_shows_gap(&v, end))
@@ -186,7 +179,7 @@ static enum err append_records(struct partitions *ps, struct partition *p,
                                          .last_epoch = epochs_latest(log_epochs(p->log)),
                                          .leader_epoch = p->rep.leader_epoch,
                                          .leader_hw = p->follower.leader_hw};
-    struct log_append a = {.bytes = batches_from_leader(confirmed_records(in), &at),
+    struct log_append a = {.bytes = batches_from_leader(in->records, &at),
                            .origin = LOG_FROM_LEADER,
                            .now_ms = io_wall_ms(ps->io),
                            .base_offset = -1};
@@ -194,11 +187,6 @@ static enum err append_records(struct partitions *ps, struct partition *p,
 
     note_purges(ps, p, in, a.bytes);
     err = a.bytes.len > 0 ? log_append(p->log, &a) : E_CORRUPT_MESSAGE;
-    if (in->suspect_from >= 0 && a.base_offset >= 0) {
-        COVER(follower_copies_suspect_batches);
-        log_mark_suspect(p->log, (struct offset_range){in->suspect_from, log_end(p->log)});
-        repair_check(ps, p, false);
-    }
     partition_advance_hw(ps, p); /* even after an error: earlier batches stay appended */
     if (a.base_offset >= 0) {
         ps->follower.replicated_bytes += a.bytes.len;
@@ -269,6 +257,21 @@ static bool passes_probe(const struct FetchResponse_PartitionData *in, enum err 
                : in->diverging_epoch.epoch < 0;
 }
 
+/* The tail is copied again only if the leader can serve it. Otherwise the next fetch compares the whole log. */
+static void end_probe(struct partitions *ps, struct partition *p,
+                      const struct FetchResponse_PartitionData *in, struct follower_work *work)
+{
+    const int64_t offset = probe_offset(p);
+    const struct follow_replica replica = follower_describe(ps, p);
+    const struct follow_answer answer = {.verdict = FOLLOW_MATCHES, .start = in->log_start_offset};
+
+    p->follower.has_probed = true;
+    if (in->error_code || answer.start < 0 || (in->records.len == 0 && in->high_watermark <= offset))
+        return;
+    COVER(follower_copies_unconfirmed_epochs_again);
+    *work = plan_truncation(ps, p, &answer, follow_decide_after_probe(&replica, &answer, offset));
+}
+
 enum err follower_apply(struct partitions *ps, struct partition *p,
                         const struct FetchResponse_PartitionData *in, struct follower_work *work)
 {
@@ -280,8 +283,7 @@ enum err follower_apply(struct partitions *ps, struct partition *p,
     ASSERT(p->rep.role == ROLE_FOLLOWER && p->n_truncations == 0);
     *work = (struct follower_work){.kind = WORK_NONE};
     if (probe_offset(p) >= 0 && passes_probe(in, err)) {
-        COVER(follower_probes_before_suspect_epochs);
-        p->follower.has_probed = true;
+        end_probe(ps, p, in, work);
         return E_OK;
     }
     if (err == E_CORRUPT_MESSAGE) /* the leader compares the logs before it reads */

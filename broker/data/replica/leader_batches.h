@@ -4,8 +4,7 @@
  *     at the tail    the follower does: the leader has appended these batches itself, in its epoch, and can't have compacted them
  *     elsewhere      the leader does: it checks each header before it sends it (log_limits.checks_header)
  *
- * So a follower that keeps up costs its leader no read. Kafka doesn't check what it sends.
- * Between brokers of this version, digests also expose the valid batches of another log (log/digests.h). Pure. */
+ * So a follower that keeps up costs its leader no read. Kafka doesn't check what it sends. Pure. */
 #pragma once
 #include "proto/batch.h"
 

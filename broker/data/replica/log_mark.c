@@ -1,6 +1,5 @@
 #include "broker/data/replica/log_mark.h"
 #include "broker/data/replica/partitions_internal.h"
-#include "log/damage/suspect.h"
 #include "metadata/kinds/tiers.h"
 
 struct log_mark partition_mark(const struct partition *p)
@@ -14,8 +13,7 @@ struct log_mark partition_mark(const struct partition *p)
                              .compactions = (int32_t)(changes.compactions & INT32_MAX),
                              .rewrites = (int32_t)(changes.rewrites & INT32_MAX),
                              .amendments = (int32_t)(changes.amendments & INT32_MAX),
-                             .is_trusted =
-                                 log_is_verified(p->log) && range_is_empty(log_suspect_offsets(p->log))};
+                             .is_trusted = log_is_verified(p->log)};
 }
 
 enum err partitions_mark(struct partitions *ps, const struct image_topic *topic,

@@ -14,7 +14,7 @@ struct log_mark {
     int32_t compactions; /* that have begun */
     int32_t rewrites;    /* of segments, by compaction or by a repair */
     int32_t amendments;  /* repairs that may have changed which records there are */
-    bool is_trusted;     /* it is verified, and has no suspect batch */
+    bool is_trusted;     /* it is verified */
 };
 
 struct log_mark partition_mark(const struct partition *p);

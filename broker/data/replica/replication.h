@@ -45,7 +45,6 @@ struct replica {
     int64_t broker_epoch; /* broker epoch of its last fetch; -1: no fetch in this leader epoch */
     int64_t end;          /* the first offset that it lacks; -1: not known */
     int64_t start;        /* the first offset that it has; -1: not known */
-    int64_t stuck_at;     /* its end, if that is within a suspect batch of ours (log/follow.h); otherwise 0 */
     int64_t leader_end;   /* our log end offset at its last fetch */
     int64_t fetched_ms;   /* the time of its last fetch */
     int64_t caught_up_ms; /* when it last had all records */

@@ -8,7 +8,6 @@
 #include "broker/data/storage/store_internal.h"
 #include "broker/data/storage/throttle.h"
 #include "log/clean/clean.h"
-#include "log/damage/suspect.h"
 #include "log/manifest.h"
 
 enum {
@@ -185,7 +184,7 @@ static void limit_wait_for_comparison(const struct cleaner *c, struct cleaned *r
     const struct serving_loop *owner = c->store->owner;
     const int64_t now = loop_now(owner->loop);
 
-    if (log_is_verified(log) && range_is_empty(log_suspect_offsets(log)))
+    if (log_is_verified(log))
         row->awaits_since = 0;
     else if (row->awaits_since == 0)
         row->awaits_since = now;

@@ -19,8 +19,6 @@
 #include "broker/node/reports.h"
 #include "log/clean/purges.h"
 #include "log/damage/scan.h"
-#include "log/damage/suspect.h"
-#include "log/digests.h"
 #include "log/follow.h"
 #include "log/past.h"
 
@@ -68,7 +66,7 @@ struct directory_move {
     char *placeholder; /* its path; NULL: there is none yet */
     int64_t offset;    /* to truncate at, or the replica's end when the piece was chosen */
     struct log_range range;
-    struct bytes piece, digests;
+    struct bytes piece;
     int64_t unsynced; /* bytes */
     int64_t checked;  /* the copy was read back up to this offset; INT64_MAX: to its end */
 };
@@ -143,7 +141,7 @@ static enum err open_copy(struct directory_move *m, struct log *copy)
                              .past = {.clean = true, .same_boot = true, .from_kafka = past->from_kafka}};
     enum err err = log_load(copy, &from);
 
-    m->starts_over = !err && (!log_is_verified(copy) || !range_is_empty(log_suspect_offsets(copy)));
+    m->starts_over = !err && !log_is_verified(copy);
     if (!err)
         err = log_skip_to(copy, log_end(copy), io_wall_ms(m->store->io)); /* creates its directory */
     return err ? err : log_sync_name(copy);
@@ -177,7 +175,7 @@ static struct follow_step decide(const struct log *copy, struct follow_answer an
 /* An empty piece: the offsets up to the replica's end have no records any more. */
 static enum err append_piece(struct directory_move *m, struct log *copy)
 {
-    struct log_append a = {.bytes = digests_confirm(bytes_slice(&m->digests), bytes_slice(&m->piece)),
+    struct log_append a = {.bytes = batches_trim_partial(bytes_slice(&m->piece)),
                            .origin = LOG_FROM_LEADER,
                            .now_ms = io_wall_ms(m->store->io)};
     const struct follow_step step = decide(
@@ -299,7 +297,6 @@ static void move_free(struct directory_move *m, enum err err)
     if (m->placeholder || (err && !m->canceled))
         st->dirs[t->dir].close_failed = true;
     release_source(m);
-    bytes_drop(&m->digests);
     if (m->log)
         log_abandon(m->log);
     if (m->source)
@@ -369,8 +366,7 @@ static enum err find_piece(struct directory_move *m, int64_t max_bytes)
     struct log_limits limits = {.up_to = log_end(m->source->log),
                                 .max_bytes = (size_t)max_bytes,
                                 .min_one = true,
-                                .checks_header = true,
-                                .digests = &m->digests};
+                                .checks_header = true};
 
     m->offset = limits.up_to;
     return log_read(m->source->log, log_end(m->log), &limits, &m->range);
@@ -388,7 +384,6 @@ static void end_piece(struct directory_move *m, enum err err)
     throttle_add(&m->store->owner->node->throttles->directories, &rate, (int64_t)m->piece.len,
                  loop_now(m->store->owner->loop));
     bytes_drop(&m->piece);
-    bytes_drop(&m->digests);
     m->caught_up = log_end(m->log) >= m->offset;
     if (err == E_CORRUPT_MESSAGE && is_source_unchanged(m) && log_end(m->log) < m->range.first_end)
         log_note_bad_batch(m->source->log, &m->range); /* a later one is the first of the next piece */
@@ -450,7 +445,7 @@ static enum err copy_rest(struct directory_move *m)
     err = find_piece(m, MOVE_BYTES);
     if (!err && r->len > 0 && r->len < MOVE_BYTES && r->base_offset == log_end(m->log))
         err = file_peek(r->file, r->at, bytes_more(&m->piece, r->len), r->len, &m->piece.len);
-    a.bytes = digests_confirm(bytes_slice(&m->digests), bytes_slice(&m->piece));
+    a.bytes = batches_trim_partial(bytes_slice(&m->piece));
     if (!err && a.bytes.len > 0)
         err = log_append(m->log, &a);
     log_range_drop(r);
@@ -711,7 +706,7 @@ static void move_begin(struct store *st, struct open_log *o, int dir, const char
                                  .name = heap_str(st->heap, o->stored->name)};
     m->log = log_new_like(o->log, st->dirs[dir].log_dir, name ? name : fresh, &m->config);
     heap_free(st->heap, fresh);
-    m->piece = m->digests = (struct bytes){.heap = st->heap};
+    m->piece = (struct bytes){.heap = st->heap};
     list_init(&m->requests);
     list_add(&m->target->moves, &m->link);
     o->move = m;

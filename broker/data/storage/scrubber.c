@@ -8,7 +8,6 @@
 #include "broker/data/storage/store_internal.h"
 #include "broker/data/storage/throttle.h"
 #include "log/damage/scrub.h"
-#include "log/damage/suspect.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -402,8 +401,6 @@ static void on_stretch_ended(struct store_task *t, enum err err)
         sc->rest_until_ns = now + (now - sc->began_ns);
     if (ended && sc->serving == SCRUB_URGENT)
         end_urgent_scrub(sc, s, failed);
-    else if (ended && !err && s->open->user && !range_is_empty(log_suspect_offsets(s->open->log)))
-        sc->store->ops->log_synced(sc->store->owner, s->open->user);
     if (sc->serving == SCRUB_PASS)
         pause_pass(sc, x->bytes + (ended ? PARTITION_BYTES : 0));
     else

@@ -26,8 +26,7 @@ struct scrubber *scrubber_new(struct store *st);
 void scrubber_load(struct scrubber *sc); /* reads the file; on the control loop, before the start */
 void scrubber_start(struct scrubber *sc);
 void scrubber_configure(struct scrubber *sc); /* the settings may have changed */
-/* Call it when a log was loaded or has come back from a job. Its owner's log_synced() follows once it is scanned, and after
- * any scrub that leaves suspect batches (log/damage/suspect.h). */
+/* Call it when a log was loaded or has come back from a job. Its owner's log_synced() follows once it is scanned. */
 void scrubber_check_log(struct scrubber *sc, struct stored_partition *s, bool after_crash);
 void scrubber_forget(struct scrubber *sc, struct stored_partition *s);
 void scrubber_stop(struct scrubber *sc, struct msg *call);

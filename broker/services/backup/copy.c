@@ -8,7 +8,7 @@
 #include "broker/data/replica/log_mark.h"
 #include "broker/request/request.h"
 #include "bucket/format/pack.h"
-#include "log/digests.h"
+#include "log/manifest.h"
 #include "proto/schema/BackupCopy.h"
 
 enum {

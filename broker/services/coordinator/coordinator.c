@@ -590,7 +590,7 @@ static void continue_loading(struct coordinator *c)
         wait_for_repair(c);
     } else if (c->phase == COORDINATOR_ACTIVE || c->phase == COORDINATOR_FAILED) {
         pause_loading(c, LOAD_RETRY_MS);
-    } else if (!err && partition_holds_back_coordinator(p, c->began_ns)) {
+    } else if (!err && partition_holds_back_coordinator(p)) {
         pause_loading(c, COMPARISON_POLL_MS);
     } else if ((err = err ? err : replay_next_chunk(c, p)) != E_PENDING) {
         if (err && p && partition_damage(p)->n > 0)

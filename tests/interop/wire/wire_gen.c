@@ -70,7 +70,7 @@ static void without_ours(const struct proto_type *t, void *msg)
 
         r->heartbeat_interval_ms = 0;
         r->full_log_dirs.n = r->hanging_log_dirs.n = r->damaged_replicas.n = r->unreachable_leaders.n = 0;
-        r->unverified_replicas.n = r->suspect_replicas.n = r->logs.n = 0;
+        r->unverified_replicas.n = r->retired.n = r->logs.n = 0;
     }
     if (t == &DescribeClusterResponse_type) {
         struct DescribeClusterResponse *r = msg;
@@ -81,7 +81,7 @@ static void without_ours(const struct proto_type *t, void *msg)
     if (t == &FetchRequest_type) {
         struct FetchRequest *r = msg;
 
-        r->wants_digests = false;
+        r->runs_weir = false;
         for (int i = 0; i < r->topics.n; i++)
             for (int k = 0; k < r->topics.v[i].partitions.n; k++)
                 r->topics.v[i].partitions.v[k].owes_epoch = false;
@@ -92,9 +92,9 @@ static void without_ours(const struct proto_type *t, void *msg)
         for (int i = 0; i < r->responses.n; i++)
             for (int k = 0; k < r->responses.v[i].partitions.n; k++) {
                 r->responses.v[i].partitions.v[k].has_reached_epoch = false;
-                r->responses.v[i].partitions.v[k].suspect_from = -1;
+                r->responses.v[i].partitions.v[k].retired1 = 0;
+                r->responses.v[i].partitions.v[k].retired2 = SLICE_NULL;
                 r->responses.v[i].partitions.v[k].may_be_purged = false;
-                r->responses.v[i].partitions.v[k].digests = SLICE_NULL;
             }
     }
     if (t == &DescribeClusterResponse_type)

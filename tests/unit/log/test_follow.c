@@ -252,16 +252,14 @@ TEST(follow, a_wrong_epoch_on_the_own_disk_is_no_loss)
     CHECK(step.offset == 2 && step.sets_aside && step.committed_end <= step.offset);
 }
 
-/* A replica that ends within a batch of its source gives way only when that batch is confirmed. */
-TEST(follow, a_suspect_batch_removes_nothing)
+/* A replica that ends within a batch of its source truncates. */
+TEST(follow, no_log_ends_within_a_batch)
 {
     struct model m = {.end = 3};
     const struct follow_replica r = {.log = claim_of(&m)};
     struct follow_answer a = {.verdict = FOLLOW_MATCHES, .batch = {2, 4}};
 
     CHECK_EQ(follow_decide(&r, &a).action, FOLLOW_TRUNCATE);
-    a.is_batch_suspect = true;
-    CHECK_EQ(follow_decide(&r, &a).action, FOLLOW_WAIT);
 }
 
 /* The entry was made for the leader's log, and the follower's is what the disk has later. */

@@ -31,7 +31,7 @@ static void encode_both(struct run *r, struct log_world *w)
                                .tip = {.generation = 5,
                                        .log_id = 6,
                                        .active = {{10, 20, 7, 8, 9, 10, 11, true, 18, 19}, false, 22},
-                                       .suspect = {20, 21},
+                                       .recovered_tail = {20, 21},
                                        .snapshot = 12,
                                        .snapshot_crc = 13,
                                        .has_producers = true},

@@ -1,7 +1,6 @@
 /* Opening a log that has batches beyond its manifest. */
 #include "base/whole_file.h"
 #include "log/damage/scrub.h"
-#include "log/damage/suspect.h"
 #include "log/sync.h"
 #include "tests/unit/log/manifest_world.h"
 #include <stdio.h>
@@ -449,53 +448,4 @@ static void hide_last_batch(struct run *r, struct log_world *w)
 TEST(manifest, a_hidden_end_is_set_aside)
 {
     run_variants(hide_last_batch, 1);
-}
-
-static void refute_end(struct run *r, struct log_world *w)
-{
-    struct refutation refutation = {.exceeds_other_log = r->variant};
-
-    run_checkpoint_at(r, 10);
-    refutation.offsets = (struct offset_range){log_end(w->log) - 1, log_end(w->log)};
-    CHECK_OK(log_keep_refuted(w->log, &refutation, INT64_MAX));
-    CHECK_EQ(world_has_set_aside(w, SET_ASIDE_COMMITTED), r->variant);
-}
-
-/* Refuted batches are set aside if the other replica hasn't reached them, even if they weren't suspect. */
-TEST(manifest, a_refuted_last_copy_is_set_aside)
-{
-    run_variants(refute_end, 2);
-}
-
-static void refute_before_a_later_epoch(struct run *r, struct log_world *w)
-{
-    struct refutation refutation = {0};
-
-    run_append_until(r, 3);
-    w->terms++;
-    run_append_until(r, 6);
-    log_mark_suspect(w->log, (struct offset_range){0, log_end(w->log)});
-    refutation.offsets = (struct offset_range){0, w->base[1]};
-    CHECK_OK(log_keep_refuted(w->log, &refutation, INT64_MAX));
-    CHECK_EQ(refutation.offsets.end, w->base[3]);
-}
-
-/* A refuted batch takes the suspect rest of its leader epoch with it, but not what a later leader has appended. */
-TEST(manifest, a_refutation_spares_later_epochs)
-{
-    run_variants(refute_before_a_later_epoch, 1);
-}
-
-static void contradict_first_batch(struct run *r, struct log_world *w)
-{
-    run_checkpoint_at(r, 10);
-    CHECK_OK(log_keep_refuted(w->log, &(struct refutation){.offsets = {0, 1}, .has_other_batches = true},
-                              r->variant ? INT64_MAX : 1));
-    CHECK_EQ(world_has_set_aside(w, SET_ASIDE_UNCONFIRMED), r->variant);
-}
-
-/* Trusted batches that lose against other batches are set aside if there is room. Otherwise the repair goes on. */
-TEST(manifest, contradicted_batches_are_set_aside)
-{
-    run_variants(contradict_first_batch, 2);
 }

@@ -394,7 +394,7 @@ TEST(scan, a_scrub_computes_a_missing_row)
 static void read_before_a_cut(struct run *r)
 {
     const struct log_limits limits = {
-        .up_to = INT64_MAX, .max_bytes = INT32_MAX, .checks_header = true, .accepts_suspect = true};
+        .up_to = INT64_MAX, .max_bytes = INT32_MAX, .checks_header = true, .is_for_follower = true};
     struct log_range range;
 
     fill(r);
@@ -411,112 +411,25 @@ TEST(scan, a_follower_gets_what_a_cut_has_left)
     run(&(struct run){.step = 1}, read_before_a_cut);
 }
 
-/* ---- digests ---- */
-
-static void append_as_leader(struct run *r, int n)
+static void read_checkpointed_batch_at_the_tail(struct run *r)
 {
-    struct bytes b = build_batch(r, 0, 0, SLICE("own"));
-    struct log_append a = {.bytes = bytes_slice(&b), .now_ms = WORLD_T0, .has_followers = true};
-
-    for (int i = 0; i < n; i++)
-        CHECK_OK(log_append(r->w.log, &a));
-    r->batch_len = (int64_t)b.len;
-    bytes_drop(&b);
-}
-
-static struct bytes read_digests(struct run *r, int64_t offset, enum err expected)
-{
-    struct bytes digests = {.heap = io_heap(r->w.io)};
-    const struct log_limits limits = {
-        .up_to = INT64_MAX, .max_bytes = 4 * (size_t)r->batch_len + 1, .digests = &digests};
+    const struct log_limits limits = {.up_to = INT64_MAX, .max_bytes = INT32_MAX, .is_for_follower = true};
     struct log_range range;
 
-    CHECK_EQ(world_read(r->w.log, offset, &limits, &range), expected);
-    log_range_drop(&range);
-    return digests;
-}
-
-/* Returns how many batches of the file a reader would take now. */
-static int64_t count_confirmed(struct run *r, int64_t offset, struct bytes digests)
-{
-    uint8_t file[1024];
-    size_t len;
-
-    CHECK_OK(sim_file_read(r->sim, 1, SEGMENT ".log", offset * r->batch_len, file, sizeof(file), &len));
-    len = digests_confirm(bytes_slice(&digests), slice_of(file, len)).len;
-    bytes_drop(&digests);
-    return (int64_t)len / r->batch_len;
-}
-
-static void change_after_the_read(struct run *r)
-{
-    struct bytes from_memory, from_scan;
-    uint64_t calls;
-
-    append_as_leader(r, 8);
-    calls = sim_file_calls(r->sim, 1);
-    from_memory = read_digests(r, 1, E_OK);
-    CHECK_EQ(sim_file_calls(r->sim, 1), calls);
-    log_forget_digests(r->w.log, (struct offset_range){0, 8});
-    CHECK_EQ(r->w.env->digests_capacity, 0);
-    from_scan = read_digests(r, 1, E_OK);
-    CHECK(slice_eq(bytes_slice(&from_memory), bytes_slice(&from_scan)));
-    CHECK_EQ(count_confirmed(r, 1, from_memory), 4);
-    flip(r, 3, r->byte, 1);
-    CHECK_EQ(count_confirmed(r, 1, from_scan), 2);
-}
-
-static const int digested_bytes[] = {OFFSET_BYTE, EPOCH_BYTE, BATCH_CRC_FROM - 1};
-
-/* Digests expose a batch that changes after the log has handed out its range. Those of uncommitted batches cost no file call. */
-TEST_EACH(scan, digests_expose_a_change_after_the_read, digested_bytes)
-{
-    run(&(struct run){.byte = *row}, change_after_the_read);
-}
-
-static void exceed_the_digests(struct run *r)
-{
-    struct bytes refused;
-
-    append_as_leader(r, DIGESTS_MAX + 4);
-    CHECK_EQ(count_confirmed(r, DIGESTS_MAX - 1, read_digests(r, DIGESTS_MAX - 1, E_OK)), 1);
-    CHECK_EQ(count_confirmed(r, DIGESTS_MAX, read_digests(r, DIGESTS_MAX, E_OK)), 4);
-    flip(r, DIGESTS_MAX + 3, EPOCH_BYTE, 1);
-    refused = read_digests(r, DIGESTS_MAX, E_CORRUPT_MESSAGE);
-    bytes_drop(&refused);
-
+    fill(r);
     CHECK_OK(log_sync(&r->w.log, 1, LOG_SYNC_ALL));
-    log_active(r->w.log)->unscanned = r->w.log->manifest.unverified = true;
-    append_as_leader(r, 2);
-    CHECK_EQ(log_active(r->w.log)->base, DIGESTS_MAX + 4);
+    flip(r, 9, OFFSET_BYTE, 1);
+    CHECK_EQ(world_read(r->w.log, 0, &limits, &range), E_CORRUPT_MESSAGE);
 }
 
-/* A batch whose digest finds no room in memory is sent only if a row confirms it. */
-TEST(scan, a_row_stands_in_for_forgotten_digests)
+/* What the manifest covers is checked even for a follower that has all committed records. */
+TEST(scan, a_follower_gets_only_what_matches_the_manifest)
 {
-    run(&(struct run){0}, exceed_the_digests);
-}
-
-static void replace_remembered_batches(struct run *r)
-{
-    append_as_leader(r, 3);
-    CHECK_OK(log_truncate(r->w.log, 1));
-    append(r, 1, 1, SLICE("new"));
-    CHECK_EQ(count_confirmed(r, 1, read_digests(r, 1, E_OK)), 1);
-}
-
-/* The digests of a former leader don't outlive the batches that it truncates. */
-TEST(scan, a_truncation_forgets_digests)
-{
-    run(&(struct run){0}, replace_remembered_batches);
+    run(&(struct run){.step = GAP}, read_checkpointed_batch_at_the_tail);
 }
 
 /* Brokers of all versions compute the same digest. */
 TEST(scan, the_digest_has_golden_bytes)
 {
-    uint8_t list[DIGEST_BYTES];
-
-    digests_add(&(struct bytes){.p = list, .capacity = sizeof(list)},
-                &(struct batch_view){.base_offset = 1, .leader_epoch = 2, .crc = 3});
-    CHECK(memcmp(list, "\xa1\xd8\xd6\x56", sizeof(list)) == 0);
+    CHECK_EQ(batch_digest(&(struct batch_view){.base_offset = 1, .leader_epoch = 2, .crc = 3}), 0xa1d8d656);
 }

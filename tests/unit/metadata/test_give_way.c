@@ -16,7 +16,7 @@ static void start(struct cluster *c, const char *min_isr)
     cluster_set(c, CONFIG_BROKER, "", SETTING_MIN_ISR, min_isr);
 }
 
-/* A heartbeat with a report of one letter for each problem: Full, Hanging, Damaged (t-0), Blocks a follower (of t-0), Unverified, Suspect.
+/* A heartbeat with a report of one letter for each problem: Full, Hanging, Damaged (t-0), Blocks a follower (of t-0), Unverified.
  * A digit is an unreachable leader. */
 static void report(struct cluster *c, int32_t id, const char *what)
 {
@@ -29,15 +29,13 @@ static void report(struct cluster *c, int32_t id, const char *what)
     proto_defaults(&BrokerHeartbeatRequest_type, &beat);
     beat.full_log_dirs.v = beat.hanging_log_dirs.v = &dir;
     beat.damaged_replicas.v = &damaged;
-    beat.unverified_replicas.v = beat.suspect_replicas.v =
-        &(struct BrokerHeartbeatRequest_Replica){.topic_id = damaged.topic_id};
+    beat.unverified_replicas.v = &(struct BrokerHeartbeatRequest_Replica){.topic_id = damaged.topic_id};
     beat.unreachable_leaders.v = leaders;
     for (; *what; what++) {
         beat.full_log_dirs.n += *what == 'F';
         beat.hanging_log_dirs.n += *what == 'H';
         beat.damaged_replicas.n += *what == 'D' || *what == 'B';
         beat.unverified_replicas.n += *what == 'U';
-        beat.suspect_replicas.n += *what == 'S';
         if (*what >= '1' && *what <= '9')
             leaders[beat.unreachable_leaders.n++] = *what - '0';
     }
@@ -330,7 +328,7 @@ TEST(give_way, verified_replicas_are_elected_first)
     cluster_stop(&c);
 }
 
-static const char *const NOT_WHOLE[] = {"D", "U", "S"};
+static const char *const NOT_WHOLE[] = {"D", "U"};
 
 static void reassign(struct cluster *c, int32_t *replicas, int n)
 {
@@ -343,7 +341,7 @@ static void reassign(struct cluster *c, int32_t *replicas, int n)
     cluster_call(c, decide_alter_reassignments, &req, &(struct AlterPartitionReassignmentsResponse){0}, 1);
 }
 
-/* A reassignment removes no replica while one of the two that stay is damaged, unverified or suspect. It ends when that is over. */
+/* A reassignment removes no replica while one of the two that stay is damaged or unverified. It ends when that is over. */
 TEST_EACH(give_way, a_move_waits_for_whole_replicas, NOT_WHOLE)
 {
     struct cluster c;
@@ -369,43 +367,6 @@ TEST(give_way, a_move_waits_until_the_new_replica_is_verified)
     CHECK(strstr(give_way(&c), "removing 3"));
     report(&c, 4, "");
     CHECK_STR(give_way(&c), "1 2 4/1 2 4 L1 E1");
-    cluster_stop(&c);
-}
-
-/* Suspect batches wait for a dead replica. A move that has copied them can be cancelled, and the dead replica can be removed. */
-TEST(give_way, a_dead_replica_can_be_removed_despite_suspect_batches)
-{
-    struct cluster c;
-
-    start(&c, "2");
-    CHECK(cluster_fence(&c, 3));
-    reassign(&c, (int32_t[]){1, 4, 3}, 3);
-    report(&c, 1, "S");
-    report(&c, 2, "S");
-    report(&c, 4, "S");
-    CHECK_OK(cluster_propose(&c, "124"));
-    CHECK(strstr(give_way(&c), "removing 2"));
-    reassign(&c, NULL, -1);
-    CHECK_EQ(cluster_part(&c, "t", 0)->adding.n, 0);
-    reassign(&c, (int32_t[]){1, 2}, 2);
-    CHECK_EQ(cluster_part(&c, "t", 0)->replicas.n, 2);
-    cluster_stop(&c);
-}
-
-/* A new replica may have the right batches from an earlier time in the ISR. Not even unclean elections let a cancellation delete it. */
-TEST(give_way, a_cancellation_waits_for_the_comparison)
-{
-    struct cluster c;
-
-    start(&c, "2");
-    cluster_set(&c, CONFIG_TOPIC, "t", "unclean.leader.election.enable", "true");
-    reassign(&c, (int32_t[]){1, 2, 4}, 3);
-    report(&c, 1, "S");
-    reassign(&c, NULL, -1);
-    CHECK_EQ(cluster_part(&c, "t", 0)->adding.n, 1);
-    report(&c, 1, "");
-    reassign(&c, NULL, -1);
-    CHECK_EQ(cluster_part(&c, "t", 0)->adding.n, 0);
     cluster_stop(&c);
 }
 

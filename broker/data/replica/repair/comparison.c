@@ -5,8 +5,8 @@
 #include "broker/data/storage/throttle.h"
 #include "log/clean/purges.h"
 #include "log/damage/scrub.h"
-#include "log/damage/suspect.h"
 #include "log/manifest.h"
+#include "log/set_aside.h"
 
 enum {
     PIECE_BYTES = 1 << 20,
@@ -116,7 +116,12 @@ static enum err note_difference(struct exclusive_job *job, struct log *log)
 
     if (log_start(log) != r->comparison.known.own.start || log_truncations(log) != r->truncations)
         return E_OK;
-    err = log_keep_refuted(log, &refutation, r->set_aside_room);
+    if (refutation.exceeds_other_log)
+        err = log_set_aside(log, refutation.offsets, refutation.is_outdated ? 0 : refutation.offsets.end,
+                            r->set_aside_room);
+    else
+        err = refutation.has_other_batches ? log_set_aside_if_room(log, refutation.offsets, r->set_aside_room)
+                                           : E_OK;
     if (!err)
         log_note_difference(log, refutation.offsets);
     return err;
@@ -190,15 +195,10 @@ static void judge_records(struct repair_round *r, struct partition *p)
         return;
     }
     report_verdict(r, &v, log_is_scanned(p->log) && (log_is_verified(p->log) || r->options.scanned_end >= 0));
-    if (v.right_below > 0)
-        log_clear_suspect(p->log, v.right_below);
     if (r->result.is_confirmed) {
         note_uncompared(&r->comparison.known, p);
-        if (log_is_verified(p->log))
-            log_clear_suspect(p->log, r->options.suspect.end);
-        else
+        if (!log_is_verified(p->log))
             log_set_verified(p->log);
-        log_mark_suspect(p->log, v.suspect);
         store_offsets_changed(r->ps->store); /* the next checkpoint saves it */
         watchers_wake_followers(p);
     }
@@ -354,8 +354,7 @@ static void advance_comparison(struct repair_round *r)
         return;
     }
     if (!c->known.own.is_verified && !c->known.own.may_be_compacted &&
-        c->compare.order.depth != COMPARE_KEYS &&
-        !replica_suspects(&last_opinion(r)->facts, (struct offset_range){0, c->compare.offset})) {
+        c->compare.order.depth != COMPARE_KEYS) {
         last_opinion(r)->equal = (struct offset_range){last_opinion(r)->facts.start, c->compare.offset};
         r->result.equal_below = comparison_skip_equal(&c->known, c->known.offsets.first);
     }
@@ -413,7 +412,7 @@ static void begin_vote_on_records(struct repair_round *r, const struct partition
 
     known->n_others = 0;
     if (log_is_verified(p->log)) {
-        known->offsets = r->options.suspect;
+        known->offsets = (struct offset_range){0};
     } else {
         known->offsets.first = known->own.may_be_compacted ? 0 : r->options.equal_below;
         known->offsets.end = partition_unverified_end(p);

@@ -199,12 +199,6 @@ static bool is_equal(const struct comparison_case *c, const struct opinion *o)
     return o->vote == VOTE_FOR && !(starts_later(c, o) && is_questioned_before(c, o->facts.start));
 }
 
-static bool is_equal_and_trusted(const struct comparison_case *c, const struct opinion *o)
-{
-    return is_equal(c, o) && (c->own.is_verified ? replica_vouches_for(&o->facts, c->offsets)
-                                                 : !replica_suspects(&o->facts, c->offsets));
-}
-
 /* Rules 7 and 8. */
 static bool may_hide_purge(const struct comparison_case *c, const struct opinion *o)
 {
@@ -214,7 +208,7 @@ static bool may_hide_purge(const struct comparison_case *c, const struct opinion
 
 bool comparison_is_confirmed_by(const struct comparison_case *c, const struct opinion *o)
 {
-    return is_equal_and_trusted(c, o) && !starts_later(c, o) && !may_hide_purge(c, o);
+    return is_equal(c, o) && !starts_later(c, o) && !may_hide_purge(c, o);
 }
 
 static bool awaits_verified_replica(const struct comparison_case *c)
@@ -237,78 +231,10 @@ static bool awaits_verified_replica(const struct comparison_case *c)
     return is_suspected || (may_come && missed_below > 0);
 }
 
-static bool may_object_later(const struct comparison_case *c, const struct opinion *o)
-{
-    return o->facts.is_damaged ? o->vote != VOTE_FOR && c->awaits_agreement : o->vote == VOTE_UNSURE;
-}
-
 /* Rule 2. */
 static bool is_refuted_by(const struct opinion *o)
 {
     return o->vote == VOTE_AGAINST && replica_vouches_for(&o->facts, o->cause);
-}
-
-/* Rule 6. An unverified log is more likely to be on the bad disk, but may be intact. So that only breaks a tie. */
-static bool wins_dispute(const struct comparison_case *c, int64_t offset)
-{
-    int lead = 1, verified_lead = 1;
-
-    for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
-        const int vote = o->vote == VOTE_AGAINST ? -1 : o->facts.start <= offset && offset < o->facts.end;
-
-        if (o->facts.id == c->leader && o->vote != VOTE_AGAINST && !replica_runs_kafka(&o->facts))
-            return false;
-        if (o->facts.is_damaged)
-            continue;
-        lead += vote;
-        if (o->facts.is_verified || replica_runs_kafka(&o->facts))
-            verified_lead += vote;
-    }
-    if (lead == 0)
-        lead = verified_lead;
-    return lead > 0 || (lead == 0 && c->own.id == c->leader);
-}
-
-/* Rule 6, if all three differ. Had the third replica compacted the first difference, it would seem to agree with both of the others. */
-static void judge_first_difference(const struct comparison_case *c, struct verdict *v)
-{
-    const int first = c->others[1].cause.first < c->others[0].cause.first;
-    const struct opinion *rival = &c->others[first], *third = &c->others[1 - first];
-
-    if (rival->vote != VOTE_AGAINST || third->vote != VOTE_AGAINST || rival->cause.end > third->cause.first ||
-        third->facts.start > rival->cause.first)
-        return;
-    if (!c->own.may_be_compacted && !third->facts.may_be_compacted)
-        v->right_below = third->cause.first;
-    else if (replica_vouches_for(&third->facts, rival->cause))
-        v->kind = VERDICT_WRONG;
-}
-
-/* Rule 2. Unverified replicas never vouch. But of two that don't suspect their own batches, one has the right ones. */
-static struct verdict judge_suspect(const struct comparison_case *c)
-{
-    struct verdict v = {.kind = VERDICT_OPEN};
-    bool is_unsure = false;
-    int n_firm_objections = 0;
-
-    for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
-        v.has_silent |= o->vote == VOTE_SILENT;
-        is_unsure |= may_object_later(c, o);
-        if (o->vote != VOTE_AGAINST)
-            continue;
-        n_firm_objections +=
-            replica_runs_kafka(&o->facts) || (!o->differs_by_gap && !replica_suspects(&o->facts, o->cause));
-        if (is_refuted_by(o) || n_firm_objections == 2)
-            return (struct verdict){.kind = VERDICT_WRONG, .wrong = o->difference};
-        v.wrong = range_span(v.wrong, o->difference);
-        v.has_objection = true;
-    }
-    if (!v.has_silent && !is_unsure && (!v.has_objection || wins_dispute(c, v.wrong.first)))
-        v.kind = VERDICT_RIGHT;
-    else if (c->n_others == 2)
-        judge_first_difference(c, &v);
-    v.needs_all_replicas = v.has_silent && !is_unsure && !v.has_objection && !c->awaits_agreement;
-    return v;
 }
 
 /* Compacted replicas that have missed tombstones can all differ, and must not all become damaged. A follower can wait until the other two
@@ -332,37 +258,17 @@ static bool is_end_out_of_reach(const struct comparison_case *c)
     return c->own.id == c->leader && !range_is_empty(c->final_gap) && !c->awaits_agreement;
 }
 
-/* Rule 1. Missed purges can make an intact replica count as damaged. */
-static bool may_have_copied_damage(const struct comparison_case *c, const struct opinion *o)
-{
-    const struct replica_facts *other = &o->facts;
-
-    return !other->is_verified && other->missed_purges_below == 0 && c->own.missed_purges_below == 0 &&
-           other->suspect.first <= o->difference.first && o->difference.end <= other->suspect.end &&
-           !o->differs_by_gap && !replica_suspects(&c->own, o->cause);
-}
-
-/* Rule 7. */
-static bool has_copied_false_gap(const struct comparison_case *c, const struct opinion *o)
-{
-    return o->has_recent_batch && replica_suspects(&c->own, o->cause) &&
-           !replica_suspects(&o->facts, o->cause);
-}
-
 static struct verdict judge_unverified(const struct comparison_case *c)
 {
     struct verdict v = {.kind = VERDICT_OPEN};
     bool awaits_replica = false, has_damaged = false, can_fill_gap = false;
-    bool is_refuted = false, is_unsure = false, has_rival = false, has_false_gap = false;
+    bool is_refuted = false;
     int n_firm_objections = 0;
 
     for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
-        if (is_equal(c, o))
-            v.suspect = range_intersection(o->facts.suspect, c->offsets);
         awaits_replica |= is_awaited(c, o);
         v.has_silent |= o->vote == VOTE_SILENT;
         has_damaged |= o->facts.is_damaged;
-        is_unsure |= may_object_later(c, o);
         if (o->vote == VOTE_AGAINST || o->vote == VOTE_UNSURE)
             v.contested_end = higher(v.contested_end, known_end(o));
         if (o->vote != VOTE_AGAINST || comparison_skip_equal(c, o->difference.first) > o->difference.first)
@@ -371,24 +277,19 @@ static struct verdict judge_unverified(const struct comparison_case *c)
         if (!is_refuted)
             v.wrong = o->difference;
         is_refuted |= is_refuted_by(o);
-        n_firm_objections += o->differs_by_gap || !replica_suspects(&o->facts, o->cause);
-        has_false_gap |= has_copied_false_gap(c, o);
-        has_rival |= !may_have_copied_damage(c, o);
+        n_firm_objections++;
         v.has_objection = true;
     }
-    if (c->gap.first < c->gap.end &&
-        (can_fill_gap || (!awaits_replica && !v.has_objection && range_is_empty(v.suspect))))
+    if (c->gap.first < c->gap.end && (can_fill_gap || (!awaits_replica && !v.has_objection)))
         return (struct verdict){.kind = VERDICT_WRONG, .wrong = c->gap};
     if (is_end_out_of_reach(c))
         return (struct verdict){.kind = VERDICT_WRONG, .wrong = c->final_gap};
     if (is_refuted || (n_firm_objections >= 2 && may_be_outvoted(c)))
         v.kind = VERDICT_WRONG;
-    else if (!range_is_empty(v.suspect) && n_firm_objections == 0 && !is_unsure && !awaits_replica)
-        v.kind = VERDICT_RIGHT;
-    else if (!has_rival && has_damaged && !c->awaits_agreement && (!awaits_replica || c->has_timed_out))
+    else if (!v.has_objection && has_damaged && !c->awaits_agreement && (!awaits_replica || c->has_timed_out))
         v.kind = VERDICT_RIGHT;
     else if (v.has_objection && !v.has_silent && !c->awaits_agreement)
-        v.kind = has_damaged && has_false_gap ? VERDICT_WRONG : VERDICT_DISPUTED;
+        v.kind = VERDICT_DISPUTED;
     return v;
 }
 
@@ -399,10 +300,10 @@ struct verdict comparison_judge_records(const struct comparison_case *c)
     struct verdict v;
 
     for (int i = 0; i < c->n_others; i++)
-        is_right |= is_equal_and_trusted(c, &c->others[i]);
+        is_right |= is_equal(c, &c->others[i]);
     if (is_right && !waits)
         return (struct verdict){.kind = VERDICT_RIGHT};
-    v = c->own.is_verified ? judge_suspect(c) : judge_unverified(c);
+    v = judge_unverified(c);
     if (v.kind == VERDICT_RIGHT && waits)
         v.kind = VERDICT_OPEN;
     return v;

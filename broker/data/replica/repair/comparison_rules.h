@@ -13,13 +13,6 @@
  *  4. The start is lowered only to the highest start of the other replicas, so it undoes no DeleteRecords that one of them knows of. Those
  *     that don't answer are awaited, unless the records can be copied now.
  *
- * Two replicas that suspect the same batches (log/damage/suspect.h) may have them from the same disk. So rule 1 doesn't hold for those:
- *  5. The suspicion ends if an equal replica vouches for them, or if all replicas have answered and none differs. An unverified log that is
- *     confirmed by suspect batches takes over the suspicion. Against a gap in it, even suspect batches count in full.
- *  6. If they differ and nobody vouches, the majority ends its suspicion, and rule 2 replaces the rest. A follower that equals the leader may
- *     have copied it, and leaves that to the leader. In a tie a verified log wins, or else the leader: clients may have read its version.
- *     If all three differ, the first difference is decided alone. Compacted logs can't be mixed: the one that vouches there replaces both.
- *
  * Two replicas on intact disks may have missed the same tombstone (log/clean/purges.h):
  *  7. If either of two equal logs may have missed one, rule 1 holds only if the other one is verified, or if no verified replica could vote.
  *     If two logs differ and the third is damaged, a trusted batch that is younger than delete.retention.ms wins over a suspect gap.
@@ -30,7 +23,11 @@
 #pragma once
 #include "broker/data/replica/repair/repair_rules.h"
 #include "log/damage/compare.h"
-#include "log/damage/suspect.h"
+
+struct refutation {
+    struct offset_range offsets;
+    bool exceeds_other_log, has_other_batches, is_outdated;
+};
 
 enum vote {
     VOTE_SILENT,
@@ -81,8 +78,6 @@ struct verdict {
     enum { VERDICT_OPEN, VERDICT_RIGHT, VERDICT_WRONG, VERDICT_DISPUTED } kind;
     struct offset_range wrong;
     /* Only of the records. */
-    struct offset_range suspect; /* VERDICT_RIGHT: by rule 5 */
-    int64_t right_below;         /* VERDICT_OPEN: the suspicion ends up to here; 0: nowhere */
     bool has_silent, has_objection;
     bool needs_all_replicas; /* those that have answered have nothing more to say */
     int64_t contested_end;   /* of the longest replica that differs, for whatever reason; 0: none does */

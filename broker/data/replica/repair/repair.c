@@ -5,7 +5,6 @@
 #include "log/clean/clean.h"
 #include "log/clean/purges.h"
 #include "log/damage/scrub.h"
-#include "log/damage/suspect.h"
 #include "log/manifest.h"
 #include "net/backoff.h"
 
@@ -13,14 +12,13 @@ enum {
     RETRY_FIRST_MS = 50,
     RETRY_MAX_MS = 30000,
     SILENCE_MS = 30000, /* how long readers wait for replicas whose requests time out */
-    WITHHOLD_MS = 3000,
     /* A leader that blocks a follower is elected again if it may have the last copy of later records. It then stays for this long. */
     REELECTED_MS = 30000,
     /* After a costly round, the back-off may grow to this multiple of the round's duration. */
     COSTLY_ROUND_FACTOR = 10
 };
 
-/* A replica that is damaged or unverified, has suspect batches, or whose leader is damaged. */
+/* A replica that is damaged or unverified, or whose leader is damaged. */
 struct damaged_replica {
     struct repairer *repairer;
     struct partition *partition;
@@ -30,9 +28,8 @@ struct damaged_replica {
     struct backoff backoff;
     struct round_options next;
     int64_t found_ms;
-    int64_t deposed_ms;         /* when this damage has last cost it the leadership; 0: never */
-    int64_t withholds_until_ms; /* 0: it has withheld nothing yet */
-    int64_t waiting_since_ms;   /* for log.verification.timeout.ms */
+    int64_t deposed_ms;       /* when this damage has last cost it the leadership; 0: never */
+    int64_t waiting_since_ms; /* for log.verification.timeout.ms */
     bool is_waiting;
     enum log_reader reader; /* who has hurried the comparison */
     int64_t hurried_ms;
@@ -54,7 +51,7 @@ enum queue_kind {
     QUEUE_COORDINATORS,
     QUEUE_CONSUMERS,
     QUEUE_STARTS,
-    QUEUE_SOON, /* suspect batches and compacted logs, for which followers and compaction may wait */
+    QUEUE_SOON, /* compacted logs, for which followers and compaction may wait */
     QUEUE_BACKGROUND,
     QUEUES
 };
@@ -84,11 +81,6 @@ static bool is_damaged(const struct partition *p)
     return log_damage(p->log)->n > 0;
 }
 
-static bool has_suspect_batches(const struct partition *p)
-{
-    return !range_is_empty(log_suspect_offsets(p->log));
-}
-
 static bool is_reelected(const struct damaged_replica *d)
 {
     return d->deposed_ms > 0 && d->partition->rep.role == ROLE_LEADER;
@@ -99,9 +91,8 @@ static bool needs_round(const struct damaged_replica *d)
     const struct log *log = d->partition->log;
 
     return is_damaged(d->partition) || d->next.alerts_leader ||
-           (log_is_verified(log) ? has_suspect_batches(d->partition)
-                                 : log_is_scanned(log) || partition_start_is_unconfirmed(d->partition) ||
-                                       partition_is_hurried(d->partition));
+           (!log_is_verified(log) && (log_is_scanned(log) || partition_start_is_unconfirmed(d->partition) ||
+                                      partition_is_hurried(d->partition)));
 }
 
 static enum queue_kind choose_queue(const struct damaged_replica *d)
@@ -178,7 +169,6 @@ static void begin_round(struct msg *step)
     q->began = loop_now(q->repairer->ps->owner->loop);
     note_scanned_end(d);
     options = d->next;
-    options.suspect = log_suspect_offsets(d->partition->log);
     options.n_failed = d->backoff.failures;
     options.is_reelected = is_reelected(d);
     options.has_timed_out = has_timed_out(d);
@@ -381,7 +371,7 @@ static void update_replica(struct damaged_replica *d)
         d->state = REPAIR_NONE;
         d->deposed_ms = 0;
         report(d, !log_is_verified(p->log) ? REPLICA_UNVERIFIED
-                  : has_suspect_batches(p) ? REPLICA_SUSPECT
+
                                            : REPLICA_WHOLE);
     } else if (d->reported != REPLICA_BLOCKS_FOLLOWER || p->rep.role != ROLE_LEADER) {
         if (d->reported == REPLICA_BLOCKS_FOLLOWER)
@@ -418,9 +408,8 @@ void repair_retry(struct partitions *ps, struct partition *p)
 
 void repair_check(struct partitions *ps, struct partition *p, bool has_grown)
 {
-    struct damaged_replica *d = is_damaged(p) || has_suspect_batches(p) || !log_is_verified(p->log)
-                                    ? find_or_add_replica(ps, p)
-                                    : p->damaged;
+    struct damaged_replica *d =
+        is_damaged(p) || !log_is_verified(p->log) ? find_or_add_replica(ps, p) : p->damaged;
 
     if (is_damaged(p) && (has_grown || d->state == REPAIR_NONE)) {
         d->found_ms = d->state == REPAIR_NONE ? partitions_now_ms(ps) : d->found_ms;
@@ -545,18 +534,9 @@ bool partition_holds_back_readers(const struct partition *p)
            (d->reader == READER_NONE || !have_readers_waited_enough(d, d->hurried_ms));
 }
 
-bool partition_holds_back_coordinator(const struct partition *p, int64_t since_ns)
+bool partition_holds_back_coordinator(const struct partition *p)
 {
-    const struct damaged_replica *d = p->damaged;
-
-    if (partition_is_hurried(p) && partition_holds_back_readers(p))
-        return true;
-    if (!d || !has_suspect_batches(p) || p->rep.n == 0 ||
-        (d->backoff.failures >= AGREEMENT_ROUNDS && !d->is_contradicted))
-        return false;
-    const struct serving_loop *owner = d->repairer->ps->owner;
-    return (loop_now(owner->loop) - since_ns) / NS_PER_MS <
-           config_int(owner->config, C_log_verification_max_wait_ms);
+    return partition_is_hurried(p) && partition_holds_back_readers(p);
 }
 
 bool partition_withholds_start(const struct partition *p)
@@ -597,25 +577,6 @@ uint32_t partition_refutations(const struct partition *p)
 
 /* ---- a replica as the source ---- */
 
-int64_t partition_suspect_from(const struct partition *p, int64_t offset, const struct log_range *range)
-{
-    const struct offset_range suspect =
-        range_intersection(log_suspect_offsets(p->log), (struct offset_range){offset, INT64_MAX});
-
-    if (range->is_unchecked || (!log_is_verified(p->log) && offset < partition_unverified_end(p)))
-        return offset;
-    return range_is_empty(suspect) ? -1 : suspect.first;
-}
-
-bool partition_withholds_suspect(const struct partitions *ps, struct partition *p)
-{
-    struct damaged_replica *d = p->damaged;
-
-    if (d && d->withholds_until_ms == 0)
-        d->withholds_until_ms = partitions_now_ms(ps) + WITHHOLD_MS;
-    return d && partitions_now_ms(ps) < d->withholds_until_ms;
-}
-
 /* A leader outside the ISR is a new process, whose image still shows what the last one led. */
 bool partition_agrees_with_leader(const struct partition *p)
 {
@@ -635,7 +596,6 @@ struct replica_facts partition_facts(const struct partitions *ps, const struct p
                                   .agrees = partition_agrees_with_leader(p),
                                   .is_verified = log_is_verified(log),
                                   .is_damaged = is_damaged(p),
-                                  .suspect = log_suspect_offsets(log),
                                   .missed_purges_below = log_missed_purges_below(log),
                                   .may_be_compacted =
                                       log_was_compacted(log) || (!log_is_verified(log) && has_compaction),

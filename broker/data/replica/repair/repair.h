@@ -57,10 +57,8 @@ enum log_reader { READER_NONE, READER_CONSUMER, READER_COORDINATOR };
 bool partition_holds_back_readers(const struct partition *p);
 void partition_hurry_comparison(struct partition *p, enum log_reader reader);
 bool partition_is_hurried(const struct partition *p);
-/* True while a coordinator must not load the log. Unlike a consumer, it also waits until suspect batches (log/damage/suspect.h) are compared,
- * because it can't undo what it decides from a wrong batch. It stops waiting for those if the running replicas can't decide, and at the
- * latest log.verification.max.wait.ms after `since_ns`, which is a time from loop_now(). */
-bool partition_holds_back_coordinator(const struct partition *p, int64_t since_ns);
+/* True while a coordinator must not load the log. */
+bool partition_holds_back_coordinator(const struct partition *p);
 /* partition_start_is_unconfirmed() for readers. They wait for replicas that are down, but only log.verification.max.wait.ms for a slow vote. */
 bool partition_withholds_start(const struct partition *p);
 /* How often the other replicas have refuted the log. What was read before that may be wrong or incomplete. */
@@ -75,11 +73,6 @@ bool partition_holds_back_followers(const struct partition *p);
 /* True if a follower must not pass over a gap at `offset`: as above, or another replica may have records there. That one goes on, and is
  * compared when it has caught up. */
 bool partition_withholds_gap(const struct partition *p, int64_t offset);
-/* A follower's read from `offset` has found `range`. Returns the offset from which it has to suspect its copy (log/damage/suspect.h), or -1. */
-int64_t partition_suspect_from(const struct partition *p, int64_t offset, const struct log_range *range);
-/* True for a few seconds from the first call on. A comparison or a repair usually ends in that time, so that no follower copies wrong
- * batches. It can't be awaited, because it may need that follower, or a replica that is down. */
-bool partition_withholds_suspect(const struct partitions *ps, struct partition *p);
 /* True for the leader, and for a follower whose log the leader has found to be a part of its own. */
 bool partition_agrees_with_leader(const struct partition *p);
 struct replica_facts partition_facts(const struct partitions *ps, const struct partition *p);
@@ -96,7 +89,7 @@ bool partition_may_hand_over_to(const struct partitions *ps, const struct partit
 int64_t partition_unverified_end(const struct partition *p);
 bool repair_has_timed_out(const struct partitions *ps, int64_t since_ms); /* log.verification.timeout.ms */
 struct repairer *repairer_new(struct partitions *ps);
-/* Call it when log_damage() has grown or may have changed, when log_suspect_offsets() has grown, and when the log was loaded or scanned. */
+/* Call it when log_damage() has grown or may have changed, and when the log was loaded or scanned. */
 void repair_check(struct partitions *ps, struct partition *p, bool has_grown);
 void repair_retry(struct partitions *ps, struct partition *p); /* its metadata has changed */
 /* The leader has sent a batch with a wrong CRC. It checks the batch, and so finds its damage. */

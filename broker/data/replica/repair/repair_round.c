@@ -112,16 +112,6 @@ static void on_pass_done(struct store_task *t, enum err err)
     end_pass(r);
 }
 
-/* A source that suspects a shared batch may have its epoch wrong. The copy of all that precedes it is then suspect too. */
-static void note_shared_history(struct repair_piece *piece, const struct replica_facts *source)
-{
-    const struct offset_range shared = {0, source->shared_below};
-
-    piece->shared_below = shared.end;
-    if (replica_suspects(source, shared))
-        piece->suspect = range_span(piece->suspect, shared);
-}
-
 /* If the source was compacted between two pieces, the first may have had a value, and the second no longer its tombstone. */
 static void on_piece(struct replica_reader *reader)
 {
@@ -140,7 +130,7 @@ static void on_piece(struct replica_reader *reader)
         for (struct replica_facts *other = r->others; other < r->others + r->repair.n_others; other++)
             if (other->id == reader->facts.id) {
                 other->is_repairing |= reader->facts.is_repairing; /* this read may have found damage */
-                note_shared_history(&reader->piece, other);
+                reader->piece.shared_below = other->shared_below;
             }
         repair_supply(r->pass, &reader->piece);
         store_task_resume(&r->task);
@@ -252,12 +242,9 @@ static void on_replica_described(struct replica_reader *reader)
 {
     struct repair_round *r = container_of(reader, struct repair_round, reader);
     const struct partition *p = round_partition(r);
-    const struct replica *other = p ? replication_follower(&p->rep, reader->facts.id) : NULL;
     const struct replica_query probe = {.broker = reader->facts.id,
                                         .offset = p ? find_probe_offset(r, p, &reader->facts) : -1};
 
-    reader->facts.is_stuck =
-        other && p->rep.role == ROLE_LEADER && other->stuck_at > 0 && other->stuck_at == reader->facts.end;
     reader->facts.may_take_over = p && partition_may_hand_over_to(r->ps, p, reader->facts.id);
     r->others[r->repair.n_others++] = reader->facts;
     if (probe.offset >= 0)
@@ -316,6 +303,7 @@ static void begin_repair(struct repair_round *r, struct offset_range offsets, in
                                      .lags = p->rep.role != ROLE_LEADER && follower_lags(p),
                                      .hw = p->rep.hw,
                                      .offsets = offsets,
+                                     .recovered_tail = log_recovered_tail(p->log),
                                      .damage_end = damage->n > 0 ? damage->v[damage->n - 1].end : offsets.end,
                                      .skip = ranges_overlap(damage, skip) ? skip : (struct offset_range){0},
                                      .awaits_agreement = r->options.n_failed < AGREEMENT_ROUNDS,
@@ -357,7 +345,7 @@ static void examine_log(struct replica_reader *reader)
     struct repair_round *r = container_of(reader, struct repair_round, reader);
     struct partition *p = round_partition(r);
 
-    if (p && log_damage(p->log)->n == 0 && (!log_is_verified(p->log) || !range_is_empty(r->options.suspect)))
+    if (p && log_damage(p->log)->n == 0 && !log_is_verified(p->log))
         comparison_begin(r);
     else
         repair_next_segment(r, 0);

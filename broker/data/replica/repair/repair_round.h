@@ -33,20 +33,19 @@ enum standing {
 };
 
 struct round_options {
-    struct offset_range skip;    /* the operator's; empty: none */
-    struct offset_range suspect; /* log_suspect_offsets() when the round began */
-    int64_t scanned_end;         /* of an unverified log when its scan had ended; -1: it hasn't */
-    bool compares_records;       /* and not only the start */
-    bool is_hurried;             /* it ends when partition_is_hurried() does */
-    bool holds_compaction;       /* of the logs that it compares, for log.verification.timeout.ms */
-    int64_t equal_below;         /* each batch before it equals that of some replica */
-    int64_t copied_below;        /* as in struct comparison_case */
-    int n_failed;                /* rounds since anything has changed */
-    bool needs_all_replicas;     /* as in struct verdict, of one of them */
-    bool is_retry;               /* one of them wasn't interrupted */
-    bool is_reelected;           /* as in struct repair_case */
-    bool alerts_leader;          /* repair_alert_leader() */
-    bool has_timed_out;          /* log.verification.timeout.ms */
+    struct offset_range skip; /* the operator's; empty: none */
+    int64_t scanned_end;      /* of an unverified log when its scan had ended; -1: it hasn't */
+    bool compares_records;    /* and not only the start */
+    bool is_hurried;          /* it ends when partition_is_hurried() does */
+    bool holds_compaction;    /* of the logs that it compares, for log.verification.timeout.ms */
+    int64_t equal_below;      /* each batch before it equals that of some replica */
+    int64_t copied_below;     /* as in struct comparison_case */
+    int n_failed;             /* rounds since anything has changed */
+    bool needs_all_replicas;  /* as in struct verdict, of one of them */
+    bool is_retry;            /* one of them wasn't interrupted */
+    bool is_reelected;        /* as in struct repair_case */
+    bool alerts_leader;       /* repair_alert_leader() */
+    bool has_timed_out;       /* log.verification.timeout.ms */
 };
 
 struct round_result {

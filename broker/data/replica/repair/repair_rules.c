@@ -7,14 +7,9 @@ bool replica_runs_kafka(const struct replica_facts *replica)
     return replica->end == INT64_MAX;
 }
 
-bool replica_suspects(const struct replica_facts *replica, struct offset_range offsets)
-{
-    return !range_is_empty(range_intersection(replica->suspect, offsets));
-}
-
 bool replica_vouches_for(const struct replica_facts *replica, struct offset_range offsets)
 {
-    return replica->is_verified && !replica->is_damaged && !replica_suspects(replica, offsets);
+    return replica->is_verified && !replica->is_damaged;
 }
 
 void repair_rank_sources(struct replica_facts *others, int n, struct offset_range offsets)
@@ -168,7 +163,7 @@ static bool choose_copy(const struct repair_case *c, struct repair_attempts *a, 
     return false;
 }
 
-/* Returns the suspect offsets that no other replica has reached. Had recovery seen their damage, the log would have ended before it.
+/* Returns the recovered offsets that no other replica has reached. Had recovery seen their damage, the log would have ended before it.
  * A hole could break a producer's sequence. So if batches follow, the leader rather gives way, and truncates. */
 static struct offset_range find_unreplicated(const struct repair_case *c)
 {
@@ -179,7 +174,7 @@ static struct offset_range find_unreplicated(const struct repair_case *c)
             return (struct offset_range){0};
         rest.first = other->end > rest.first ? other->end : rest.first;
     }
-    return range_intersection(rest, range_intersection(c->own.suspect, c->offsets));
+    return range_intersection(rest, range_intersection(c->recovered_tail, c->offsets));
 }
 
 static bool choose_skip(const struct repair_case *c, struct repair_attempts *a, struct repair_order *order,
@@ -247,8 +242,7 @@ bool repair_may_succeed_later(const struct repair_case *c, const struct repair_a
     if (needs_diverged_sources(c) && c->own.agrees) /* they wait for this repair */
         return a->was_interrupted;
     for (const struct replica_facts *other = c->others; other < c->others + c->n_others; other++)
-        if (!other->has_answered ||
-            (other->has_offset && !other->is_damaged && other->end >= (other->is_stuck ? c->hw : needed_end)))
+        if (!other->has_answered || (other->has_offset && !other->is_damaged && other->end >= needed_end))
             return true;
     return a->was_interrupted || !c->own.agrees;
 }

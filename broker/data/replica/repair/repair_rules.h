@@ -5,14 +5,14 @@
  *     REPAIR_MATCH   in a verified log. If the result doesn't match, each other replica in turn gets the first word
  *     REPAIR_FILL    in an unverified log, which has no rows to match, unless it may have been compacted
  *     REPAIR_COPY    from each replica that qualifies. An unverified log takes all later segments too, if that replica has them
- *     REPAIR_FILL    that skips offsets: with the operator's permission, or suspect ones that no other replica has reached
+ *     REPAIR_FILL    that skips offsets: with the operator's permission, or those of the recovered tail that no other replica has reached
  *
  * Always:
  *  1. REPAIR_MATCH waits for no leader and no high watermark. Bytes that match the manifest are right, whoever sends them.
  *  2. The other methods need both logs to be a part of the leader's. They then have the same batches, committed or not. Only an
  *     unverified leader that has no other source relies on equal leader epochs instead.
  *  3. Only a verified replica is copied. The exception is a compacted topic whose other replicas all run Kafka, which is
- *     never verified. A verified log then copies one of them, because its manifest shows that its own disk is bad. The copy is suspect.
+ *     never verified. A verified log then copies one of them, because its manifest shows that its own disk is bad.
  *  4. If either log may have been compacted, the whole log is copied, from a replica without damage. A mixture could bring a deleted key
  *     back: one replica may have its value, and the other may have removed its tombstone. Only the operator may accept that.
  *  5. Nothing else is tried after an interrupted pass, which may succeed in the next round. */
@@ -27,17 +27,14 @@ struct replica_facts {
     bool is_verified, is_damaged, may_be_compacted;
     bool is_repairing;    /* partition_is_repairing() */
     bool has_offset;      /* the one that it was asked for */
-    bool is_stuck;        /* it can't get past its end; only its leader knows that */
     bool may_take_over;   /* from the metadata: it is in the ISR or the ELR */
     int64_t start;        /* -1: not known */
     int64_t end;          /* INT64_MAX: not known */
     int64_t shared_below; /* it doesn't agree, but equals the leader's log before that offset; 0: not known */
     int64_t compacted_below;
     int64_t missed_purges_below; /* log/clean/purges.h */
-    struct offset_range suspect; /* log/damage/suspect.h */
 };
 bool replica_runs_kafka(const struct replica_facts *replica);
-bool replica_suspects(const struct replica_facts *replica, struct offset_range offsets); /* any of them */
 /* True if its batches there are right whichever disk is bad: they match rows that were made from the right ones. */
 bool replica_vouches_for(const struct replica_facts *replica, struct offset_range offsets);
 
@@ -48,12 +45,13 @@ struct repair_case {
     int32_t leader;
     bool lags; /* behind the leader's high watermark */
     int64_t hw;
-    struct offset_range offsets; /* the damaged segment, or a gap of an unverified log */
-    int64_t damage_end;          /* of the log's last damage */
-    struct offset_range skip;    /* the operator's, if it has damage of this segment */
-    bool awaits_agreement;       /* as in struct comparison_case */
-    bool is_reelected;           /* it has given way for this damage, and leads again */
-    bool is_retry;               /* nothing has changed since the last round */
+    struct offset_range offsets;        /* the damaged segment, or a gap of an unverified log */
+    struct offset_range recovered_tail; /* log/manifest.h */
+    int64_t damage_end;                 /* of the log's last damage */
+    struct offset_range skip;           /* the operator's, if it has damage of this segment */
+    bool awaits_agreement;              /* as in struct comparison_case */
+    bool is_reelected;                  /* it has given way for this damage, and leads again */
+    bool is_retry;                      /* nothing has changed since the last round */
 };
 
 /* How far a case has come. It begins zeroed. */

@@ -12,7 +12,6 @@ static void end_read(struct replica_reader *r)
     r->facts.id = r->call.to.node;
     r->facts.has_offset = !r->piece.is_lacking;
     r->piece.may_diverge = !r->facts.agrees;
-    r->piece.suspect = r->facts.suspect;
     r->is_reading = false;
     r->done(r);
 }
@@ -96,7 +95,6 @@ static void take_response(struct replica_reader *r, const struct ReadReplicaResp
     r->facts = (struct replica_facts){.has_answered = true,
                                       .agrees = out->agrees_with_leader,
                                       .is_verified = out->is_verified,
-                                      .suspect = {out->suspect_first, out->suspect_end},
                                       .is_damaged = out->is_damaged,
                                       .is_repairing = out->is_repairing,
                                       .may_be_compacted = out->may_be_compacted,

@@ -114,8 +114,6 @@ static void describe_replica(struct served_read *read, struct partition *p)
     read->out->log_start_offset = facts.start;
     read->out->log_end_offset = facts.end;
     read->out->agrees_with_leader = facts.agrees;
-    read->out->suspect_first = facts.suspect.first;
-    read->out->suspect_end = facts.suspect.end;
     read->out->is_verified = facts.is_verified;
     read->out->is_damaged = facts.is_damaged;
     read->out->may_be_compacted = facts.may_be_compacted;

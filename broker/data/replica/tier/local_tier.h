@@ -9,7 +9,7 @@
  *    A follower does so only if it is empty, or its leader has offloaded what it lacks. So a restart costs it no local records.
  *    It waits only briefly for a bucket that is down. It then copies what the leader has on its disk, and gets its past later.
  * 4. A log that is flawed below the tier's end offloads all before that end, once it has read all of it back from the bucket. Flaws are a
- *    missing past, damage that no other replica has repaired, and unverified or suspect batches that no other replica has any more.
+ *    missing past, damage that no other replica has repaired, and unverified batches that no other replica has any more.
  * 5. A log that starts after the tier's end stays as it is. The metadata was put back, and the bucket has more than it says.
  *
  * Only rules 2 to 4 need the bucket.

@@ -3,7 +3,6 @@
 #include "broker/data/replica/tier/tier.h"
 #include "broker/data/storage/throttle.h"
 #include "bucket/sweep/hold.h"
-#include "log/damage/suspect.h"
 #include <stdio.h>
 #include <sys/param.h>
 
@@ -21,7 +20,6 @@ bool partition_leads_tier(const struct partition *p)
 
 struct tier_plan partition_plan_tier(const struct partition *p)
 {
-    const struct offset_range suspect = log_suspect_offsets(p->log);
     const bool is_verified = log_is_verified(p->log);
     struct extents segments = {0};
     const struct tier_facts facts = {.settings = log_settings(p->log),
@@ -30,9 +28,7 @@ struct tier_plan partition_plan_tier(const struct partition *p)
                                      .local_start = log_start(p->log),
                                      .is_start_confirmed =
                                          is_verified && partition_confirmed_start(p) >= log_start(p->log),
-                                     .trusted_end = !is_verified                  ? 0
-                                                    : suspect.first < suspect.end ? suspect.first
-                                                                                  : INT64_MAX,
+                                     .trusted_end = is_verified ? INT64_MAX : 0,
                                      .hw = p->rep.hw,
                                      .last_stable = partition_last_stable(p),
                                      .now_ms = io_wall_ms(p->all->io)};
@@ -115,7 +111,7 @@ static void call_bucket(struct upload *u, pool_fn work, msg_fn done)
 
 /* ---- the end of a turn ---- */
 
-/* Markers may have been found in batches that weren't confirmed. */
+/* Markers may have been found in batches that a repair replaces. */
 static void note_failure(struct upload *u, const char *why)
 {
     vector_drop(u->owner->node->heap, &u->task->outcomes);
@@ -189,16 +185,14 @@ static void commit_runs(struct upload *u, const char *failure)
 
 /* ---- runs ---- */
 
-static void on_step_fetched(struct upload_check *check, bool has_fetched);
+static void on_step_fetched(struct hole_reader *reader, bool has_fetched);
 
 static void read_step(struct upload *u)
 {
-    u->step.len = 0;
-    u->step_from = u->export.offset;
     u->export.max_bytes = u->seeks_markers ? SIZE_MAX : u->run_bytes_max - u->run_bytes;
-    if (u->step_from < u->hole.end)
-        upload_check_fetch(&u->check, (struct offset_range){u->step_from, u->hole.end}, &u->step,
-                           on_step_fetched);
+    if (u->export.offset < u->hole.end)
+        hole_reader_fetch(&u->reader, (struct offset_range){u->export.offset, u->hole.end}, &u->step,
+                          on_step_fetched);
     else
         export_start(&u->export);
 }
@@ -249,12 +243,10 @@ static void on_run_uploaded(struct msg *m)
 }
 
 /* The run is below the last stable offset, so the markers of its open transactions are committed. */
-static void on_step_checked(struct upload_check *check, bool is_confirmed)
+static void end_step(struct upload *u, const char *failure)
 {
-    struct upload *u = container_of(check, struct upload, check);
-
-    if (!is_confirmed) {
-        commit_runs(u, "no other replica confirms its records");
+    if (failure) {
+        commit_runs(u, failure);
         return;
     }
     if (!u->seeks_markers && (u->export.offset >= u->export.end || u->run_bytes >= u->run_bytes_max)) {
@@ -279,36 +271,24 @@ static void add_step(struct upload *u, struct slice batches)
     }
 }
 
-static void check_step(struct upload *u, const char *failure)
-{
-    if (failure)
-        commit_runs(u, failure);
-    else
-        upload_check_start(&u->check, (struct offset_range){u->step_from, u->export.offset},
-                           bytes_slice(&u->step), on_step_checked);
-}
-
 /* In the pool. */
 static void take_step(struct batch_export *e, struct slice batches)
 {
-    struct upload *u = container_of(e, struct upload, export);
-
-    bytes_add(&u->step, batches.p, batches.len);
-    add_step(u, batches);
+    add_step(container_of(e, struct upload, export), batches);
 }
 
 static void on_step_read(struct batch_export *e)
 {
-    check_step(container_of(e, struct upload, export), e->why);
+    end_step(container_of(e, struct upload, export), e->why);
 }
 
-static void on_step_fetched(struct upload_check *check, bool has_fetched)
+static void on_step_fetched(struct hole_reader *reader, bool has_fetched)
 {
-    struct upload *u = container_of(check, struct upload, check);
+    struct upload *u = container_of(reader, struct upload, reader);
 
     add_step(u, bytes_slice(&u->step));
-    u->export.offset = check->fetched_end;
-    check_step(u, has_fetched ? NULL : "no other replica sends the records that its leader lacks");
+    u->export.offset = reader->fetched_end;
+    end_step(u, has_fetched ? NULL : "no other replica sends the records that its leader lacks");
 }
 
 /* ---- a hole ---- */
@@ -338,7 +318,7 @@ static void report_hole(struct upload *u, const struct partition *p)
                               "all replicas, or run `weir bucket reattach` if the metadata was restored. "
                               "Deleting the records before %lld gives them up, with all older ones",
                               (long long)u->hole.first, (long long)u->hole.end - 1, (long long)u->hole.end));
-    if (!u->task->has_held_sweep && u->check.is_deleted_everywhere &&
+    if (!u->task->has_held_sweep && u->reader.is_deleted_everywhere &&
         partition_confirmed_start(p) < log_start(p->log))
         call_bucket(u, hold_sweep, on_sweep_held);
     else
@@ -393,9 +373,9 @@ static void begin_draft(struct upload *u, const struct partition *p)
         call_bucket(u, read_catalog, on_catalog_read);
 }
 
-static void on_hole_probed(struct upload_check *check, bool has_fetched)
+static void on_hole_probed(struct hole_reader *reader, bool has_fetched)
 {
-    struct upload *u = container_of(check, struct upload, check);
+    struct upload *u = container_of(reader, struct upload, reader);
     const struct partition *p = find_led_partition(u);
 
     if (!p || !partition_tier(p) || partition_tier(p)->end != u->hole.first)
@@ -421,11 +401,11 @@ static void plan_when_ready(struct upload *u)
     u->plan = partition_plan_tier(p);
     u->hole = u->plan.has_hole ? (struct offset_range){partition_tier(p)->end, log_start(p->log)}
                                : (struct offset_range){0};
-    upload_check_reset(&u->check, p);
+    hole_reader_reset(&u->reader, p);
     if (u->plan.has_hole && !log_is_verified(p->log)) /* its start may be wrong */
         end_turn(u, "its log isn't verified yet");
     else if (u->plan.has_hole)
-        upload_check_fetch(&u->check, u->hole, &u->step, on_hole_probed);
+        hole_reader_fetch(&u->reader, u->hole, &u->step, on_hole_probed);
     else if (u->plan.trims || u->plan.upload_end)
         begin_draft(u, p);
     else
@@ -478,7 +458,7 @@ void upload_init(struct upload *u, struct serving_loop *owner, struct pool_queue
         .export = {.owner = owner, .takes_one_step = true, .each = take_step, .done = on_step_read},
         .bucket = {.bucket = owner->node->bucket, .heap = owner->node->heap, .canceled = &u->is_stopped}};
     list_init(&u->timer.link);
-    upload_check_init(&u->check, owner->partitions);
+    hole_reader_init(&u->reader, owner->partitions);
 }
 
 void upload_stop(struct upload *u, struct msg *call)
@@ -487,5 +467,5 @@ void upload_stop(struct upload *u, struct msg *call)
     export_cancel(&u->export);
     if (u->after_timer)
         continue_after(u, 0, u->after_timer);
-    upload_check_stop(&u->check, call);
+    hole_reader_stop(&u->reader, call);
 }

@@ -1,6 +1,6 @@
 /* One turn of a tiered partition: its leader uploads some segments, or trims the catalog, and has the controller commit the result.
  *
- *     the quota ─► the controller's time ─► the catalog ─┬► read ─► confirm ─► upload a run ─┬► write the catalog ─► AlterTier
+ *     the quota ─► the controller's time ─► the catalog ─┬► read ────────────► upload a run ─┬► write the catalog ─► AlterTier
  *                                                        │   ▲─────────┴─────────────────────┤
  *                                                        └► trim ────────────────────────────┘
  *
@@ -11,7 +11,7 @@
  *         3. If it fails after some runs, it still commits those. */
 #pragma once
 #include "broker/data/replica/export.h"
-#include "broker/data/replica/tier/upload_check.h"
+#include "broker/data/replica/tier/hole_reader.h"
 #include "broker/data/replica/tier/upload_draft.h"
 #include "broker/node/reports.h"
 
@@ -47,10 +47,9 @@ struct upload {
     bool has_draft, has_runs, seeks_markers;
     struct tier_draft draft;
     size_t run_bytes, run_bytes_max, turn_bytes;
-    int64_t step_from;
-    struct bytes step; /* its batches */
+    struct bytes step; /* the batches that `reader` has fetched */
     struct batch_export export;
-    struct upload_check check;
+    struct hole_reader reader;
     struct pool_job job;
     struct bucket_call bucket;
     enum err err; /* of `job` */

@@ -2,7 +2,7 @@
  *
  *     upload_rules.h   what is due             upload.h         one turn
  *     starts.h         new starts              upload_draft.h   its catalog
- *                                              upload_check.h   its second replica
+ *                                              hole_reader.h    what its log lacks
  *
  * Loop:   the partitions'.
  * Memory: nothing for a partition without work. A node runs UPLOADS_MAX turns at a time, and its loops get them in order.

@@ -1,6 +1,7 @@
 /* The balancer in three simulated nodes. Broker 1 leads the topic t. */
 #include "broker/data/replica/follower.h"
 #include "broker/data/replica/partitions_internal.h"
+#include "log/log_internal.h"
 #include "metadata/balancing.h"
 #include "proto/schema/IncrementalAlterConfigs.h"
 #include "proto/schema/Produce.h"
@@ -131,8 +132,37 @@ static void cut_target_from_voters(struct world *w, int64_t ms)
     three_nodes_run(&w->nodes, 10000);
 }
 
-/* Broker 3 will get suspect batches in a single fetch. They stay suspect while broker 2 can't be asked. */
-static void prepare_suspect_copy(struct world *w, bool by_operator)
+static struct serving_loop *owner_of_copy(const struct world *w)
+{
+    return partition_loop(w->nodes.v[2]->node, SLICE("t"), 0);
+}
+
+static void unverify_copy(struct msg *msg)
+{
+    const struct world *w = container_of(msg, struct world, damage);
+    struct partitions *ps = owner_of_copy(w)->partitions;
+    struct partition *p = partition_find_loaded(ps, &(struct partition_id){.topic_id = w->topic});
+
+    p->log->manifest.unverified = log_active(p->log)->unscanned = true;
+    repair_check(ps, p, false);
+}
+
+static void post_unverify(struct loop *loop, void *arg)
+{
+    struct world *w = arg;
+
+    loop_post(owner_of_copy(w)->loop, &w->damage, unverify_copy);
+}
+
+static void restart_target(struct world *w)
+{
+    sim_partition_port(w->nodes.sim, 2, N, 0);
+    three_nodes_stop(&w->nodes, 2);
+    weir_node_start(w->nodes.v[2]);
+}
+
+/* The copy on broker 3 becomes unverified with its last fetch. It stays so until a restart has it scanned. */
+static void prepare_unverified_copy(struct world *w, bool by_operator)
 {
     /* After its first batch, the copy waits for all windows. */
     const char *sets[] = {"balancer.interval.ms=500", "balancer.mode=on", "replication.quota.window.num=99"};
@@ -157,28 +187,26 @@ static void prepare_suspect_copy(struct world *w, bool by_operator)
     CHECK_EQ(set_for(w, "", "balancer.bytes.per.second", "9223372036854775807"), 0);
     if (by_operator)
         CHECK_EQ(three_nodes_reassign(&w->nodes, 0, (struct ids){(int32_t[]){3, 2}, 2}), 0);
+    CHECK(sim_run(w->nodes.sim, has_copied_all, &w->nodes, 20 * NS_PER_S));
+    sim_partition_port(w->nodes.sim, 3, N, WEIR_NODE_CONTROL_PORT);
+    w->damage = (struct msg){0};
+    CHECK(sim_call(w->nodes.sim, w->nodes.v[2]->io, LOOP_NET, post_unverify, w));
 }
 
 static const bool BY_OPERATOR[] = {false, true};
 
-/* A copy becomes suspect with its last fetch, and the heartbeat that says so is late. The old replica stays until the copy is confirmed. */
+/* A copy becomes unverified with its last fetch, and the heartbeat that says so is late. The old replica stays until the copy is confirmed. */
 TEST_EACH(balancer, a_late_report_does_not_cost_the_old_replica, BY_OPERATOR)
 {
     struct world w;
 
-    prepare_suspect_copy(&w, *row);
-    CHECK(sim_run(w.nodes.sim, has_copied_all, &w.nodes, 20 * NS_PER_S));
+    prepare_unverified_copy(&w, *row);
     cut_target_from_voters(&w, 300);
     CHECK(is_moving(&w));
     CHECK(ids_has(partition_isr(image_partition(image_topic_by_id(image_of(&w), w.topic), 0)), 3));
-    sim_partition_port(w.nodes.sim, 2, N, 0);
+    restart_target(&w);
     CHECK(sim_run(w.nodes.sim, has_moved, &w, 60 * NS_PER_S));
     three_nodes_drop(&w.nodes);
-}
-
-static struct serving_loop *owner_of_copy(const struct world *w)
-{
-    return partition_loop(w->nodes.v[2]->node, SLICE("t"), 0);
 }
 
 static void damage_copy_and_end_wait(struct msg *msg)
@@ -200,19 +228,17 @@ static void post_damage(struct loop *loop, void *arg)
     loop_post(owner_of_copy(w)->loop, &w->damage, damage_copy_and_end_wait);
 }
 
-/* A copy finds damage while it waits for its report that it is suspect. It then waits for the new report too, and the move still ends. */
+/* A copy finds damage while it waits for its report that it is unverified. It then waits for the new report too, and the move still ends. */
 TEST(balancer, a_wait_does_not_count_for_a_newer_report)
 {
     struct world w = {0};
 
-    prepare_suspect_copy(&w, false);
-    CHECK(sim_run(w.nodes.sim, has_copied_all, &w.nodes, 20 * NS_PER_S));
-    sim_partition_port(w.nodes.sim, 3, N, WEIR_NODE_CONTROL_PORT);
+    prepare_unverified_copy(&w, false);
     three_nodes_run(&w.nodes, 200);
     CHECK(sim_call(w.nodes.sim, w.nodes.v[2]->io, LOOP_NET, post_damage, &w));
     cut_target_from_voters(&w, 100);
     CHECK(is_moving(&w));
-    sim_partition_port(w.nodes.sim, 2, N, 0);
+    restart_target(&w);
     CHECK(sim_run(w.nodes.sim, has_moved, &w, 60 * NS_PER_S));
     three_nodes_drop(&w.nodes);
 }
@@ -222,9 +248,7 @@ TEST(balancer, a_late_report_does_not_hold_up_a_stop)
 {
     struct world w;
 
-    prepare_suspect_copy(&w, false);
-    CHECK(sim_run(w.nodes.sim, has_copied_all, &w.nodes, 20 * NS_PER_S));
-    sim_partition_port(w.nodes.sim, 3, N, WEIR_NODE_CONTROL_PORT);
+    prepare_unverified_copy(&w, false);
     three_nodes_stop(&w.nodes, 2);
     CHECK(is_moving(&w));
     three_nodes_drop(&w.nodes);

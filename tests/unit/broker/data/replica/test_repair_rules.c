@@ -142,34 +142,19 @@ TEST(repair_rules, uncommitted_damage_makes_no_repair_impossible)
     CHECK(!repair_may_succeed_later(&c, &(struct repair_attempts){0}));
 }
 
-/* A compacted leader doesn't wait for a source that can't catch up. The operator is asked instead. */
-TEST(repair_rules, a_stuck_follower_is_not_awaited)
-{
-    struct replica_facts other = {.has_answered = true, .agrees = true, .has_offset = true, .end = 25};
-    const struct repair_case c = {.own = {.agrees = true, .may_be_compacted = true},
-                                  .others = &other,
-                                  .n_others = 1,
-                                  .hw = 40,
-                                  .damage_end = 15};
-
-    CHECK(repair_may_succeed_later(&c, &(struct repair_attempts){0}));
-    other.is_stuck = true;
-    CHECK(!repair_may_succeed_later(&c, &(struct repair_attempts){0}));
-}
-
 /* A leader makes no hole in its log if it can hand over to a replica that ends before the damage. */
 TEST(repair_rules, giving_way_goes_before_a_hole)
 {
     struct replica_facts other = {.id = 2, .has_answered = true, .agrees = true, .end = 10};
-    const struct repair_case c = {
-        .own = {.id = 1, .agrees = true, .is_verified = true, .end = 30, .suspect = {10, 30}},
-        .others = &other,
-        .n_others = 1,
-        .leader = 1,
-        .hw = 10,
-        .offsets = {0, 30},
-        .damage_end = 20,
-        .is_retry = true};
+    const struct repair_case c = {.own = {.id = 1, .agrees = true, .is_verified = true, .end = 30},
+                                  .recovered_tail = {10, 30},
+                                  .others = &other,
+                                  .n_others = 1,
+                                  .leader = 1,
+                                  .hw = 10,
+                                  .offsets = {0, 30},
+                                  .damage_end = 20,
+                                  .is_retry = true};
     struct repair_order order;
     int32_t source;
 

@@ -568,36 +568,6 @@ TEST(unverified_logs, what_arrives_before_the_scan_is_compared)
     three_nodes_drop(&w);
 }
 
-/* If the epoch of an uncommitted batch falls to that of the batch before it, it looks like the leader's older batch. It is replaced. */
-TEST(unverified_logs, a_batch_does_not_pass_for_an_older_one)
-{
-    struct three_nodes w;
-    const uint32_t crc = write_one_segment(&w, "delete", 2);
-
-    weir_node_crash(w.v[1], SIM_PROCESS);
-    replace_batch(&w, 1, 1);
-    weir_node_start(w.v[1]);
-    settle(&w);
-    CHECK_EQ(segment_crc(&w, 1), crc);
-    three_nodes_drop(&w);
-}
-
-/* After a crash, all batches beyond the manifest are compared, not only the last one. */
-TEST(unverified_logs, a_misdirected_batch_beyond_the_manifest_is_replaced)
-{
-    for (int is_compacted = 0; is_compacted < 2; is_compacted++) {
-        struct three_nodes w;
-        const uint32_t crc = write_one_segment(&w, is_compacted ? "compact" : "delete", 3);
-
-        weir_node_crash(w.v[1], SIM_PROCESS);
-        replace_batch(&w, 1, 1);
-        weir_node_start(w.v[1]);
-        settle(&w);
-        CHECK_EQ(segment_crc(&w, 1), crc);
-        three_nodes_drop(&w);
-    }
-}
-
 /* A flipped bit raises the offset of the last batch in a compacted topic. The other replicas don't get that batch a second time. */
 TEST(unverified_logs, a_raised_last_offset_does_not_lengthen_the_log)
 {

@@ -1,5 +1,4 @@
-/* Tests coordinators whose logs have no manifest, as after an upgrade, or have suspect batches after a crash. */
-#include "proto/bigend.h"
+/* Tests coordinators whose logs have no manifest, as after an upgrade. */
 #include "proto/schema/FindCoordinator.h"
 #include "proto/schema/OffsetCommit.h"
 #include "proto/schema/OffsetFetch.h"
@@ -127,27 +126,6 @@ TEST(unverified_state, a_coordinator_waits_for_the_comparison)
     }
 }
 
-/* All nodes crash, and one disk replaces the last offset commit with another valid batch. OffsetFetch still returns the right offset. */
-TEST(unverified_state, a_wrong_batch_after_a_crash_hides_no_offset)
-{
-    for (int bad = 0; bad < N; bad++) {
-        struct three_nodes w;
-        uint8_t batch[512];
-        size_t len;
-
-        commit_offsets(&w, "min.insync.replicas=2");
-        for (int i = 0; i < N; i++)
-            weir_node_crash(w.v[i], SIM_PROCESS);
-        CHECK_OK(
-            sim_file_read(w.sim, bad + 1, FOLDER "/00000000000000000004.log", 0, batch, sizeof(batch), &len));
-        put_be64(batch, GROUPS - 1);
-        CHECK_OK(sim_file_put(w.sim, bad + 1, FOLDER "/00000000000000000005.log", batch, len));
-        start_all(&w);
-        CHECK_EQ(fetch_offset(&w, GROUPS - 1, WAIT_MS), OFFSET);
-        three_nodes_drop(&w);
-    }
-}
-
 /* Leaves a leader that is alone in the ISR, has lost a segment, and can't reach the other replicas. Returns its index. */
 static int isolate_leader_with_lost_segment(struct three_nodes *w)
 {
@@ -241,30 +219,6 @@ TEST(unverified_state, a_slow_comparison_stalls_no_coordinator)
     CHECK_EQ(fetch_offset(&w, LOST, WAIT_MS / 10), OFFSET);
     for (int i = 1; i <= N; i++)
         sim_disk_slow(w.sim, i, NULL, 0, 0);
-    three_nodes_drop(&w);
-}
-
-/* After a kill, the slow comparison of another log's tail doesn't hold a coordinator up. */
-TEST(unverified_state, a_coordinator_waits_for_no_other_log)
-{
-    struct three_nodes w;
-    const struct uuid topic = commit_offsets(&w, "log.repair.io.max.bytes.per.second=20");
-
-    three_nodes_produce(&w, 0, topic, 0, 1);
-    three_nodes_set(&w, "retention.ms", "-1");
-    three_nodes_run(&w, WAIT_MS);
-    for (int i = 0; i < 3; i++) {
-        three_nodes_produce(&w, 0, topic, 0, 100);
-        three_nodes_run(&w, 2000);
-    }
-    for (int i = 0; i < N; i++) {
-        weir_node_crash(w.v[i], SIM_PROCESS);
-        three_nodes_remove_files(&w, i, FOLDER "/weir-manifest");
-    }
-    start_all(&w);
-    three_nodes_run(&w, WAIT_MS / 12);
-    three_nodes_stop(&w, offsets_partition(&w, 0)->leader - 1);
-    CHECK_EQ(fetch_offset(&w, LOST, WAIT_MS / 12), OFFSET);
     three_nodes_drop(&w);
 }
 

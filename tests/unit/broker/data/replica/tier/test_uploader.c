@@ -122,8 +122,8 @@ TEST(uploader, an_idle_partition_costs_nothing)
     end(&w);
 }
 
-/* While the second replica is down nothing is uploaded, and the operator is told. */
-TEST(uploader, it_waits_for_a_second_replica)
+/* Uploads go on while the second replica is down. */
+TEST(uploader, it_needs_no_second_replica)
 {
     struct world w;
 
@@ -131,10 +131,6 @@ TEST(uploader, it_waits_for_a_second_replica)
     produce(&w, 0, 3);
     three_nodes_stop(&w.nodes, 1);
     set(&w, SETTING_TIERED, "true");
-    CHECK_EQ(tier(&w, 0)->end, 0);
-    CHECK_STR(health(&w)->problems[BUCKET_UPLOADS].text, "t-0: no other replica confirms its records");
-    CHECK_EQ(health(&w)->upload_lag_bytes, 2 * three_nodes_replica_size(&w.nodes, 0, 0));
-    weir_node_start(w.nodes.v[1]);
     three_nodes_run(&w.nodes, 3 * SETTLE_MS);
     CHECK_EQ(tier(&w, 0)->end, 2 * PER_SEGMENT);
     CHECK(!health(&w)->problems[BUCKET_UPLOADS].since_ms && !health(&w)->upload_lag_bytes);

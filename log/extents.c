@@ -24,3 +24,10 @@ struct extent log_extent_at(const struct log *log, int64_t offset)
 
     return s ? extent_of(log, log_segment_number(log, s)) : (struct extent){0};
 }
+
+uint32_t log_last_batch_crc(const struct log *log)
+{
+    const struct segment *s = log_is_lent(log) ? NULL : log_segment_at(log, log->end - 1);
+
+    return s && s->row.end == log->end ? s->row.last_crc : 0;
+}

@@ -16,3 +16,4 @@ struct extents {
 void log_list_extents(const struct log *log, int64_t offset, struct heap *heap, struct extents *out);
 /* Zeroed if no segment begins that early. */
 struct extent log_extent_at(const struct log *log, int64_t offset);
+uint32_t log_last_batch_crc(const struct log *log); /* 0: not known */

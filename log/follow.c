@@ -281,10 +281,21 @@ int64_t follow_probe_end(struct log_claim log, const struct epochs *entry, struc
 }
 
 struct follow_step follow_decide_after_probe(const struct follow_replica *replica,
-                                             const struct follow_answer *answer, int64_t offset)
+                                             const struct follow_answer *answer, struct slice batches,
+                                             uint32_t last_crc)
 {
-    const struct follow_step step = remove_from(replica, answer, offset);
+    const struct log_claim log = replica->log;
+    struct follow_step step = {.action = FOLLOW_NOTHING};
+    struct batch_view v;
 
+    while (step.action == FOLLOW_NOTHING && !batch_next(&batches, &v) && v.base_offset < log.end) {
+        const bool is_rewritten = v.count <= v.last_offset_delta || v.attributes & BATCH_DELETE_HORIZON;
+        const bool has_other_records = v.last_offset + 1 >= log.end && last_crc && v.crc != last_crc;
+
+        if (v.base_offset >= log.start && !is_rewritten &&
+            (has_other_records || v.leader_epoch != epochs_at(log.epochs, v.base_offset)) && batch_crc_ok(&v))
+            step = remove_from(replica, answer, v.base_offset);
+    }
     assert_invariants(replica, answer, &step);
     return step;
 }

@@ -107,9 +107,11 @@ void follow_make_entry(struct log_claim log, int32_t leader_epoch, int64_t kept_
 int64_t follow_confirmed_end(struct log_claim log, const struct epochs *entry);
 /* True if a new entry for the same leader would confirm more. In a copy of a compacted log, an epoch may begin later than expected. */
 bool follow_entry_is_outdated(struct log_claim log, const struct epochs *entry);
-/* One flipped bit in a leader epoch of the recovered tail (manifest.h) could make a fork look like the source's log. So a replica copies
- * the tail again from the first epoch that the entry doesn't confirm. Returns that offset; -1: there is no need. */
+/* One flipped bit in a leader epoch of the recovered tail (manifest.h) could make a fork look like the source's log. So a replica first
+ * "probes": it fetches from the start of each epoch that the entry doesn't confirm. Returns the first such offset; -1: there is none. */
 int64_t follow_probe_end(struct log_claim log, const struct epochs *entry, struct offset_range tail);
-/* The source has found no difference before that offset, and has records there. */
+/* Truncates at the first of the source's batches that has another epoch here, or that differs from the replica's last batch. One wrong
+ * epoch hides only one wrong batch, because the source rejects the epochs after that batch. last_crc is 0 if it isn't known. */
 struct follow_step follow_decide_after_probe(const struct follow_replica *replica,
-                                             const struct follow_answer *answer, int64_t offset);
+                                             const struct follow_answer *answer, struct slice batches,
+                                             uint32_t last_crc);

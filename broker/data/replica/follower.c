@@ -6,6 +6,8 @@
 #include "broker/peer/channel.h"
 #include "log/clean/purges.h"
 #include "log/dir/old_format.h"
+#include "log/extents.h"
+#include "log/manifest.h"
 #include "metadata/program.h"
 #include "proto/schema/ListOffsets.h"
 
@@ -18,9 +20,11 @@ void follower_begin_epoch(struct partition *p)
 /* Returns -1 if the next fetch is no probe. */
 static int64_t probe_offset(const struct partition *p)
 {
-    if (p->follower.has_probed || p->follower.agrees || p->rep.in_isr)
+    const int64_t first = p->follower.agrees || p->rep.in_isr ? -1 : followed_epoch_probe_end(p);
+
+    if (first < 0 || p->follower.probed_below >= log_recovered_tail(p->log).end)
         return -1;
-    return followed_epoch_probe_end(p);
+    return first > p->follower.probed_below ? first : p->follower.probed_below;
 }
 
 /* After the probe, that is the log's end, unless an empty log was restarted at a batch that begins before the leader's start. */
@@ -257,19 +261,21 @@ static bool passes_probe(const struct FetchResponse_PartitionData *in, enum err 
                : in->diverging_epoch.epoch < 0;
 }
 
-/* The tail is copied again only if the leader can serve it. Otherwise the next fetch compares the whole log. */
 static void end_probe(struct partitions *ps, struct partition *p,
                       const struct FetchResponse_PartitionData *in, struct follower_work *work)
 {
     const int64_t offset = probe_offset(p);
     const struct follow_replica replica = follower_describe(ps, p);
     const struct follow_answer answer = {.verdict = FOLLOW_MATCHES, .start = in->log_start_offset};
+    const struct epochs *epochs = log_epochs(p->log);
+    const int64_t epoch_end = epochs_end_of(epochs, epochs_at(epochs, offset), log_end(p->log)).end;
+    const struct follow_step step =
+        follow_decide_after_probe(&replica, &answer, in->records, log_last_batch_crc(p->log));
 
-    p->follower.has_probed = true;
-    if (in->error_code || answer.start < 0 || (in->records.len == 0 && in->high_watermark <= offset))
-        return;
-    COVER(follower_copies_unconfirmed_epochs_again);
-    *work = plan_truncation(ps, p, &answer, follow_decide_after_probe(&replica, &answer, offset));
+    p->follower.probed_below = epoch_end > offset ? epoch_end : INT64_MAX;
+    COVER(follower_probes_unconfirmed_epochs);
+    if (step.action == FOLLOW_TRUNCATE || step.action == FOLLOW_RESTART)
+        *work = plan_truncation(ps, p, &answer, step);
 }
 
 enum err follower_apply(struct partitions *ps, struct partition *p,

@@ -83,9 +83,9 @@ struct partition_follower {
     /* ---- follower.c's own ---- */
     int64_t leader_hw, leader_start; /* from the last good response; -1: unknown */
     int64_t asked_start;             /* from ListOffsets, for the next response; -1: none */
+    int64_t probed_below;            /* follow_probe_end() */
     bool lags;
-    bool has_probed; /* follow_probe_end() */
-    bool agrees;     /* the leader has found no divergence in this epoch */
+    bool agrees; /* the leader has found no divergence in this epoch */
 };
 struct loop_follower {
     /* ---- follower.c's own ---- */

@@ -468,7 +468,7 @@ TEST_EACH(unverified_logs, a_diverged_follower_supplies_what_precedes_a_shared_b
     three_nodes_drop(&w);
 }
 
-/* A flipped bit gives a batch that was never committed the epoch of the leader's batch. The other replicas refute it. */
+/* A flipped bit gives a batch that was never committed the epoch of the leader's batch. The replica truncates it. */
 TEST(unverified_logs, a_batch_does_not_pass_for_the_leaders)
 {
     struct three_nodes w;
@@ -478,7 +478,7 @@ TEST(unverified_logs, a_batch_does_not_pass_for_the_leaders)
     weir_node_start(w.v[0]);
     settle(&w);
     CHECK(has_converged(&w, at));
-    check_whole_and_verified(&w, 0, 2 * at, true);
+    check_whole_and_verified(&w, 0, 2 * at, false);
     three_nodes_drop(&w);
 }
 

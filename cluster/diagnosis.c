@@ -376,7 +376,7 @@ static void repairs_check(struct examination *x)
 {
     const struct view *v = x->view;
     struct subjects s = {0}, unverified = {0}, metadata = {0}, set_aside = {0}, unconfirmed = {0};
-    struct subjects truncated = {0}, differing = {0}, offline = {0};
+    struct subjects truncated = {0}, offline = {0};
     int n = 0;
 
     for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++)
@@ -391,8 +391,6 @@ static void repairs_check(struct examination *x)
             SUBJECT_PRINTF(x, &s, "on broker %d", b->id);
         if (b->unverified_replicas > 0)
             SUBJECT_PRINTF(x, &unverified, "%d", b->id);
-        if (b->replicas_differ)
-            SUBJECT_PRINTF(x, &differing, "%d", b->id);
         for (int i = 0; i < b->offline_replicas.n; i++)
             SUBJECT_PRINTF(x, &offline, "%.*s on broker %d", (int)b->offline_replicas.v[i].len,
                            b->offline_replicas.v[i].p, b->id);
@@ -409,7 +407,6 @@ static void repairs_check(struct examination *x)
     if (s.n > 0)
         add_finding(x, NO_FINDING, FINDING_REPLICAS_IN_REPAIR,
                     (struct values){n, subjects_text(x->arena, &s), NULL});
-    add_cause(x, FINDING_REPLICAS_DIFFER, &differing, NULL);
     add_cause(x, FINDING_REPLICAS_OFFLINE, &offline, NULL);
     add_cause(x, FINDING_REPLICAS_UNVERIFIED, &unverified, NULL);
     add_cause(x, FINDING_METADATA_DAMAGED, &metadata, NULL);

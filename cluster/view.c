@@ -212,7 +212,6 @@ void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
         (struct view_names){status->committed_set_aside.v, status->committed_set_aside.n};
     b->offline_replicas = (struct view_names){status->offline_replicas.v, status->offline_replicas.n};
     b->unconfirmed_set_aside = status->unconfirmed_set_aside;
-    b->replicas_differ = status->replicas_differ;
     b->unverified_replicas = status->unverified_replicas;
     b->replicas_in_repair = status->replicas_in_repair;
     if (status->dirs.n > 0) {

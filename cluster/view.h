@@ -57,7 +57,7 @@ struct view_broker {
     struct ids unreachable_leaders;
     bool omits_logs; /* its status has no room for all logs without a leader */
     struct view_names committed_set_aside, offline_replicas; /* partitions */
-    bool metadata_damaged, unconfirmed_set_aside, replicas_differ;
+    bool metadata_damaged, unconfirmed_set_aside;
     int unverified_replicas;
     int replicas_in_repair;   /* those that aren't marked in their partitions */
     const char *status_error; /* why it has refused to report; NULL: it hasn't */

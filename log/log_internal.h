@@ -112,8 +112,8 @@ struct log_manifest {
     uint16_t amendments;  /* log_amendments(); only in memory */
     uint8_t n_writers;    /* running syncs that write one */
     uint8_t past;         /* enum past_state */
-    bool unverified;
-    bool may_compact; /* although it is unverified; only in memory */
+    uint8_t doubt;        /* enum log_doubt */
+    bool may_compact;     /* although it is unverified; only in memory */
     bool compacted;
     bool dirty; /* the next LOG_SYNC_ALL has to write it */
 };

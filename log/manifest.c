@@ -67,11 +67,42 @@ bool manifest_rows_match(const struct manifest_row *a, const struct manifest_row
            a->max_timestamp == b->max_timestamp && a->headers_crc == b->headers_crc;
 }
 
+uint32_t batches_headers_crc(uint32_t crc, struct slice batches, int64_t end)
+{
+    struct manifest_row row = {.headers_crc = crc};
+    struct batch_view v;
+
+    while (!batch_next(&batches, &v) && v.base_offset < end)
+        if (v.count > 0)
+            manifest_row_add(&row, &v);
+    return row.headers_crc;
+}
+
 /* ---- the manifest of a log ---- */
+
+enum log_doubt log_doubt(const struct log *log)
+{
+    return (enum log_doubt)log->manifest.doubt;
+}
 
 bool log_is_verified(const struct log *log)
 {
-    return !log->manifest.unverified;
+    return log_doubt(log) == DOUBT_NONE;
+}
+
+void log_raise_doubt(struct log *log, enum log_doubt doubt)
+{
+    if (doubt > log_doubt(log))
+        log->manifest.doubt = (uint8_t)doubt;
+    log->manifest.dirty = true;
+}
+
+void log_note_written_by_kafka(struct log *log)
+{
+    if (log_doubt(log) != DOUBT_NO_MANIFEST || log_damage_state(log)->missed_purges_below > 0)
+        return;
+    log->manifest.doubt = DOUBT_FROM_KAFKA;
+    log->manifest.dirty = true;
 }
 
 bool log_was_compacted(const struct log *log)
@@ -97,15 +128,52 @@ bool log_has_gap_between_segments(const struct log *log)
     return false;
 }
 
+bool log_shows_compaction(const struct log *log)
+{
+    for (uint32_t i = 0; i < log->segments_n; i++)
+        if (log->segments[i]->row.compacted)
+            return true;
+    return log_has_gap_between_segments(log);
+}
+
+const struct manifest_row *log_segment_row(const struct log *log, int64_t offset)
+{
+    ASSERT(log->start <= offset && offset < log->end);
+    return &log_segment_at(log, offset)->row;
+}
+
+bool log_knows_headers_crc(const struct log *log, struct offset_range offsets, uint32_t *crc)
+{
+    const struct segment *s = log_segment_at(log, offsets.first);
+
+    if (!s || s->unscanned || s->row.compacted || s->base != offsets.first || s->row.end != offsets.end ||
+        log_damage(log)->n > 0)
+        return false;
+    *crc = s->row.headers_crc;
+    return true;
+}
+
+int64_t log_newest_timestamp(const struct log *log, int64_t offset)
+{
+    int64_t newest = 0;
+
+    for (uint32_t i = 0; i < log->segments_n && log->segments[i]->base <= offset; i++) {
+        const struct segment *s = log->segments[i];
+
+        if (s->unscanned || (s->row.size > 0 && s->row.max_timestamp < 0))
+            return INT64_MAX;
+        newest = s->row.max_timestamp > newest ? s->row.max_timestamp : newest;
+    }
+    return newest;
+}
+
 void log_set_verified(struct log *log)
 {
     ASSERT(!log_is_lent(log));
-    for (uint32_t i = 0; i < log->segments_n; i++) {
+    for (uint32_t i = 0; i < log->segments_n; i++)
         ASSERT(!log->segments[i]->unscanned);
-        log->manifest.compacted |= log->segments[i]->row.compacted;
-    }
-    log->manifest.compacted |= log_has_gap_between_segments(log);
-    log->manifest.unverified = false;
+    log->manifest.compacted |= log_shows_compaction(log);
+    log->manifest.doubt = DOUBT_NONE;
     if (log->damage)
         log->damage->missed_purges_below = 0;
     log->manifest.dirty = true;
@@ -210,7 +278,8 @@ void log_manifest_encode(struct log *log, int64_t start, struct manifest_tip *ti
     struct heap *heap = log->env->heap;
     struct manifest m = {.topic_id = log->topic_id,
                          .partition = log_partition_index(log),
-                         .unverified = own->unverified || tip->active.unscanned,
+                         .doubt = log_is_verified(log) && tip->active.unscanned ? DOUBT_NO_MANIFEST
+                                                                                : log_doubt(log),
                          .compacted = own->compacted,
                          .past = own->past,
                          .start = start,
@@ -240,7 +309,7 @@ void log_manifest_encode(struct log *log, int64_t start, struct manifest_tip *ti
 
 void log_manifest_restore(struct log *log, const struct manifest *m)
 {
-    bool unverified = m->unverified;
+    enum log_doubt doubt = m->doubt;
 
     for (int i = 0; i <= m->closed.n; i++) {
         const struct manifest_segment *saved = i < m->closed.n ? &m->closed.v[i] : &m->tip.active;
@@ -249,7 +318,8 @@ void log_manifest_restore(struct log *log, const struct manifest *m)
         s->row = saved->row;
         s->unscanned = saved->unscanned;
         s->snapshot_crc = saved->snapshot_crc;
-        unverified |= saved->unscanned;
+        if (saved->unscanned && doubt == DOUBT_NONE)
+            doubt = DOUBT_NO_MANIFEST;
         log_segment_push(log, s);
     }
     log->start = m->start;
@@ -267,7 +337,7 @@ void log_manifest_restore(struct log *log, const struct manifest *m)
                                           .described_end = m->tip.active.row.end,
                                           .purged_below = m->purged_below,
                                           .past = (uint8_t)m->past,
-                                          .unverified = unverified,
+                                          .doubt = (uint8_t)doubt,
                                           .compacted = m->compacted};
 }
 

@@ -42,6 +42,8 @@ struct manifest_row manifest_row_empty(int64_t base);
 void manifest_row_add(struct manifest_row *row, const struct batch_view *header); /* header->p isn't used */
 /* True if both describe the same batches. .txnindex isn't compared: it depends on where the log began when a marker was appended. */
 bool manifest_rows_match(const struct manifest_row *a, const struct manifest_row *b);
+/* Continues `crc` as a row does, over the batches that begin before `end`. It leaves out empty ones, which differ between replicas. */
+uint32_t batches_headers_crc(uint32_t crc, struct slice batches, int64_t end);
 
 struct manifest_segment {
     struct manifest_row row;
@@ -63,9 +65,28 @@ struct manifest_tip {
 
 /* ---- the manifest of a log; on the log's loop. Those that change nothing also work on a lent log ---- */
 
+/* Why a log is unverified, from the least to the most serious reason. ReadReplica sends these numbers. */
+enum log_doubt {
+    DOUBT_NONE,         /* it is verified */
+    DOUBT_FROM_KAFKA,   /* Kafka has written it last, and weir has yet to scan it */
+    DOUBT_MISSED_PURGE, /* it has all live records, but perhaps deleted ones too (clean/purges.h) */
+    DOUBT_NO_MANIFEST   /* its manifest was lost or wrong, so anything may be missing */
+};
+
 const struct manifest_tip *log_manifest_tip(const struct log *log);
 bool log_has_gap_between_segments(const struct log *log);
+/* True if it has a gap, or a scanned batch that lacks records. */
+bool log_shows_compaction(const struct log *log);
+const struct manifest_row *log_segment_row(const struct log *log,
+                                           int64_t offset); /* the log has that offset */
+/* True if a row has batches_headers_crc() for exactly these offsets, so that nothing has to be read. */
+bool log_knows_headers_crc(const struct log *log, struct offset_range offsets, uint32_t *crc);
+/* No batch up to `offset` has a later timestamp. INT64_MAX: the rows don't tell. */
+int64_t log_newest_timestamp(const struct log *log, int64_t offset);
+enum log_doubt log_doubt(const struct log *log);
 bool log_is_verified(const struct log *log);
+void log_raise_doubt(struct log *log, enum log_doubt doubt);
+void log_note_written_by_kafka(struct log *log); /* that explains why it has no manifest */
 /* True if compaction has changed the log, or it has copied a gap or a compacted batch. It stays true. */
 bool log_was_compacted(const struct log *log);
 /* The next checkpoint saves these two. No segment may be `unscanned` for the first. */

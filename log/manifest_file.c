@@ -6,7 +6,17 @@
 #include <inttypes.h>
 
 enum { VERSION = 0, CRC_BYTES = 4, FILE_BYTES_MAX = 1 << 28 };
-enum { LOG_UNVERIFIED = 1, LOG_COMPACTED = 2, LOG_PAST_KEPT = 4, LOG_PAST_MISSING = 8 };
+enum {
+    LOG_UNVERIFIED = 1,
+    LOG_COMPACTED = 2,
+    LOG_PAST_KEPT = 4,
+    LOG_PAST_MISSING = 8,
+    LOG_FROM_KAFKA = 16,
+    LOG_MISSED_PURGE = 32
+};
+static const int DOUBT_FLAGS[] = {[DOUBT_FROM_KAFKA] = LOG_UNVERIFIED | LOG_FROM_KAFKA,
+                                  [DOUBT_MISSED_PURGE] = LOG_UNVERIFIED | LOG_MISSED_PURGE,
+                                  [DOUBT_NO_MANIFEST] = LOG_UNVERIFIED};
 enum { ROW_COMPACTED = 1, ROW_UNSCANNED = 2 };
 
 void manifest_drop(struct manifest *m)
@@ -68,7 +78,7 @@ void manifest_encode(struct manifest *m, struct bytes *out)
     put(out, VERSION, 2);
     bytes_add(out, &m->topic_id, sizeof(m->topic_id));
     put(out, m->partition, 4);
-    put(out, (m->unverified ? LOG_UNVERIFIED : 0) | (m->compacted ? LOG_COMPACTED : 0) | past, 1);
+    put(out, DOUBT_FLAGS[m->doubt] | (m->compacted ? LOG_COMPACTED : 0) | past, 1);
     put(out, m->start, 8);
     put(out, m->reindex_from, 8);
     put(out, m->compact_from, 8);
@@ -208,7 +218,10 @@ bool manifest_decode(struct heap *heap, struct slice bytes, struct manifest *out
     take_bytes(&in, &out->topic_id, sizeof(out->topic_id));
     out->partition = (int32_t)take(&in, 4);
     flags = take(&in, 1);
-    out->unverified = flags & LOG_UNVERIFIED;
+    if (flags & LOG_UNVERIFIED)
+        out->doubt = flags & LOG_MISSED_PURGE ? DOUBT_MISSED_PURGE
+                     : flags & LOG_FROM_KAFKA ? DOUBT_FROM_KAFKA
+                                              : DOUBT_NO_MANIFEST;
     out->compacted = flags & LOG_COMPACTED;
     out->past = flags & LOG_PAST_MISSING ? PAST_MISSING : flags & LOG_PAST_KEPT ? PAST_KEPT : PAST_NONE;
     out->start = take_offset(&in, 0);

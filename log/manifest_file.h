@@ -1,7 +1,8 @@
 /* The manifest on disk (manifest.h). Numbers are big-endian, and both files end with the CRC-32C of all before it.
  *
  * <partition>/weir-manifest.<generation>.deleted
- *     version 2 (0), topic id 16, partition 4, flags 1 (1: unverified, 2: compacted, 4: past kept, 8: past missing), start 8,
+ *     version 2 (0), topic id 16, partition 4, flags 1 (1: unverified, 2: compacted, 4: past kept, 8: past missing; with 1 also
+ *     16: from Kafka, or 32: missed a purge, which weir 0.3.0 ignores), start 8,
  *     reindex_from 8, compact_from 8, purged_below 8, missed_purges_below 8, a tip; then three lists, each after its count 4:
  *     the rows before the tip's, leader epochs (epoch 4, start 8), damage (first 8, end 8)
  * <log directory>/weir-manifest-checkpoint
@@ -25,7 +26,8 @@
 struct manifest {
     struct uuid topic_id;
     int32_t partition;
-    bool unverified, compacted;
+    enum log_doubt doubt;
+    bool compacted;
     enum past_state past;
     int64_t start;
     int64_t reindex_from, compact_from;        /* as in struct log_damage */

@@ -175,10 +175,11 @@ static enum err cut_files(struct log *log, struct segment *s, const struct manif
     if ((err = segments_drop(log, log_segment_number(log, s) + 1, log->env->now_ms)) ||
         (err = segment_truncate(s, &cut->row)))
         return fail_halfway(log, err);
-    if (cut->unscanned && log_is_verified(log))
+    if (cut->unscanned && !s->unscanned) {
         COVER(truncation_in_damage_leaves_the_log_unverified);
+        log_raise_doubt(log, DOUBT_NO_MANIFEST);
+    }
     s->unscanned = cut->unscanned;
-    log->manifest.unverified |= cut->unscanned;
     log->manifest.dirty = true;
     log->end = cut->row.end;
     return E_OK;

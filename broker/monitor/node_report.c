@@ -69,7 +69,6 @@ static void add_problems(struct node_report *r, const struct node *node, int64_t
     out->unconfirmed_set_aside = node->set_aside_bytes > node->set_aside_committed_bytes;
     out->unknown_partitions = node->unknown_partitions;
     out->stray_partitions = node->stray_partitions;
-    out->replicas_differ = node->contradicted_replicas > 0;
     out->full_log_dirs.v = arena_alloc(&r->arena, (size_t)s->n_dirs * sizeof(struct slice));
     out->hanging_log_dirs.v = arena_alloc(&r->arena, (size_t)s->n_dirs * sizeof(struct slice));
     for (int i = 0; i < s->n_dirs; i++) {

@@ -180,7 +180,6 @@ struct node {
 #include "broker/node/parts.def"
     _Atomic int64_t set_aside_bytes, set_aside_committed_bytes; /* storage/set_aside_files.h */
     _Atomic int32_t unknown_partitions, stray_partitions;       /* storage/set_aside_files.h */
-    _Atomic int32_t contradicted_replicas;                      /* replica/repair/repair.c */
     atomic_bool copies_for_backup;                              /* services/backup/copy.c */
     atomic_uint reserve_releases; /* log/dir/reserve.h; directories may share a disk */
 };

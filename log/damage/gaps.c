@@ -1,14 +1,25 @@
 #include "log/damage/gaps.h"
+#include "base/check.h"
+#include "base/cover.h"
 #include "log/clean/purges.h"
 #include "log/log_internal.h"
 
 enum { HEADS_AHEAD = 64 << 10 };
 
-bool log_is_between_segments(const struct log *log, int64_t offset)
+static bool is_between_segments(const struct log *log, int64_t offset)
 {
     const struct segment *s = log_segment_at(log, offset);
 
     return s && offset >= s->row.end && offset >= log->start && offset < log->end;
+}
+
+bool log_may_have_gap_near(const struct log *log, int64_t offset)
+{
+    const struct segment *s = log_segment_at(log, offset);
+
+    return is_between_segments(log, offset) ||
+           (s &&
+            (s->row.compacted || (s->unscanned && log->config->cleanup_compact && s != log_active(log))));
 }
 
 bool log_lacks_all(const struct log *log, struct offset_range offsets)
@@ -18,7 +29,7 @@ bool log_lacks_all(const struct log *log, struct offset_range offsets)
 
         if (damage.first <= offsets.first)
             offsets.first = damage.end;
-        else if (log_is_between_segments(log, offsets.first))
+        else if (is_between_segments(log, offsets.first))
             offsets.first = log_segment_end(log, log_segment_number(log, log_segment_at(log, offsets.first)));
         else
             return false;
@@ -39,13 +50,29 @@ bool log_starts_within_segment(const struct log *log)
     return log->segments_n > 0 && log->start > log->segments[0]->base;
 }
 
-bool log_may_have_lost(const struct log *log, int64_t offset, bool awaits_comparison)
+bool log_may_have_lost(const struct log *log, int64_t offset, bool awaits_copy)
 {
-    if (awaits_comparison && offset < log_missed_purges_below(log))
+    if (awaits_copy && offset < log_missed_purges_below(log))
         return true;
     return !log_is_verified(log) &&
-           (awaits_comparison || (!log_was_compacted(log) && !log->config->cleanup_compact)) &&
-           log_is_between_segments(log, offset);
+           (awaits_copy || (!log_was_compacted(log) && !log->config->cleanup_compact)) &&
+           is_between_segments(log, offset);
+}
+
+void log_note_hole(struct log *log, struct offset_range offsets)
+{
+    ASSERT(offsets.first < offsets.end && !log_is_verified(log));
+    TRACE(log->env->io, log_has_hole, log->name, (long long)offsets.first, (long long)offsets.end - 1);
+    if (!log_segment_at(log, offsets.first)) {
+        struct segment *missing = segment_new(log, offsets.first, "");
+
+        COVER(unverified_log_has_lost_its_first_segments);
+        missing->row.end = log->segments_n > 0 ? log->segments[0]->base : log->end;
+        log_segments_splice(log, 0, 0, &missing, 1);
+    }
+    log->start = offsets.first < log->start ? offsets.first : log->start;
+    log_note_damage(log, offsets);
+    log_assert_valid(log);
 }
 
 static enum err search_segment(struct log_task *task)

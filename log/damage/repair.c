@@ -462,7 +462,7 @@ static enum err end_pass(struct log_task *task, enum err err)
 static enum err abandon_pass(struct repair *r, enum err err)
 {
     if (r->refutes_epochs && !r->task.canceled && log_is_verified(r->task.log))
-        r->task.log->manifest.unverified = r->task.log->manifest.dirty = true;
+        log_raise_doubt(r->task.log, DOUBT_NO_MANIFEST);
     if (!range_is_empty(r->refuted) && !r->task.canceled && !log_is_verified(r->task.log))
         log_note_missing(r->task.log, r->refuted);
     r->err = err ? err : E_CANCELED;

@@ -50,8 +50,6 @@ struct repair_piece {
     bool is_lacking;      /* they are damaged, deleted, or beyond its end */
     /* Unless it lacks them: all that it has there. Lent until the next piece is needed, or the task has ended. */
     struct slice batches;
-    bool has_headers_crc; /* in place of the batches, if a verification has asked for it (compare.h) */
-    uint32_t headers_crc;
 };
 
 enum repair_outcome {

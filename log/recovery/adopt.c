@@ -311,7 +311,7 @@ enum err recovery_adopt_files(struct recovery *r)
     log->start = from->start > 0 && !a.is_unbroken ? from->start : 0;
     log->recovered = a.synced;
     claim_checkpointed_offsets(&a);
-    log->manifest.unverified = !a.is_unbroken;
+    log->manifest.doubt = a.is_unbroken ? DOUBT_NONE : DOUBT_NO_MANIFEST;
     log->manifest.dirty = true;
     for (uint32_t i = 0; i < log->segments_n; i++) {
         struct segment *s = log->segments[i];

@@ -6,7 +6,7 @@
 # FollowsKafka is true if the last active controller that the node knew is Apache Kafka.
 # CommittedSetAside names the partitions of which a log directory has committed records that a replica has truncated (log/set_aside.h).
 # UnconfirmedSetAside is true while it has such records that aren't known to be committed.
-# ReplicasDiffer is true while another replica contradicts one of this broker, and it isn't decided which is right.
+# Only weir 0.3.0 uses ReplicasDiffer.
 api NodeStatus key=28674 versions=0 flexible=0+ listeners=broker,controller
 
 request

@@ -1,6 +1,6 @@
 # A broker whose replica is damaged or unverified reads batches from another replica, leader or follower: see broker/data/replica/repair/repair.h.
 # The response describes the offsets from Offset to EndOffset. broker/api/records/read_replica.c has the meaning of the fields.
-# HighWatermark isn't used. AcceptsUncommitted must be true.
+# HighWatermark isn't used. AcceptsUncommitted must be true. Only weir 0.3.0 reads CompactedBelow and MissedPurgesBelow.
 api ReadReplica key=28676 versions=0 flexible=0+ listeners=broker
 
 request
@@ -13,6 +13,7 @@ request
     HoldCompaction  bool   0+
     AcceptsUncommitted  bool  0+  tag=0
     HeadersEnd          int64 0+  tag=1
+    HeadersCrc          uint32 0+ tag=2
 
 response
     ErrorCode       int16  0+
@@ -33,3 +34,5 @@ response
     Retired2          int64  0+  tag=8
     MissedPurgesBelow int64  0+  tag=9
     IsRepairing       bool   0+  tag=10
+    Doubt             int8   0+  tag=11
+    NewestTimestamp   int64  0+  tag=12 default=9223372036854775807

@@ -1,4 +1,4 @@
-"""The first broker that moves to weir compares its logs with those of Kafka's brokers."""
+"""A weir broker that has lost its manifests copies the logs of Kafka's brokers."""
 import pytest
 
 from harness import clients, kafka
@@ -15,8 +15,8 @@ LOST_SEGMENTS = {"first": 0, "middle": 2, "key": 2}
 KEYS = "aabaac"
 
 
-def test_only_a_log_that_equals_kafkas_is_verified(tmp_path):
-    """Only Kafka compacts. Lost segments are copied back, but a lost key is one word against another."""
+def test_a_log_without_a_manifest_is_copied_from_kafka(tmp_path):
+    """Only Kafka compacts. Lost segments are copied back, and a log that equals Kafka's isn't written again."""
     cluster = Cluster(tmp_path, [CONTROLLER, BROKER, BROKER], SETTINGS).start()
     ours, theirs = cluster.brokers
     for topic, policy in POLICIES.items():
@@ -37,8 +37,8 @@ def test_only_a_log_that_equals_kafkas_is_verified(tmp_path):
     for topic, base in LOST_SEGMENTS.items():
         (ours.data / f"{topic}-0/{base:020}.log").unlink()
 
-    serve_metrics(ours).start().wait_for_output("key-0 differs from another replica")
-    until("the others are verified", lambda: "\nweir_unverified_replicas 1\n" in http_get(ours.metrics_port, "/metrics"))
-    assert "compacted-0 differs" not in ours.output()
-    for topic in "whole", "first", "middle":
+    serve_metrics(ours).start().wait_for_output("key-0: replaced the unverified offsets")
+    until("all are verified", lambda: "\nweir_unverified_replicas 0\n" in http_get(ours.metrics_port, "/metrics"))
+    assert "whole-0: replaced" not in ours.output()
+    for topic in "whole", "first", "middle", "key":
         assert len(read_replica(ours.data / f"{topic}-0")) == len(KEYS)

@@ -9,7 +9,7 @@ SECTIONS = {heading: documents.prompted(lines) for page in ("manual.md", "troubl
             for heading, lines in documents.sections((ROOT / "docs" / page).read_text()).items()}
 # These commands work only after their fault, so deploy/test_manual.py leaves them to test_recipes.py.
 AFTER_A_FAULT = ("Replace two machines", "Give up a broker", "Force an election", "Records were set aside", "Consumers stop at an offset",
-                 "A node has started without its disk", "Copy the metadata from the other controllers", "Replicas stay unverified")
+                 "A node has started without its disk", "Copy the metadata from the other controllers")
 
 # Stands in for the machines. The test carries out the calls of systemctl after each line.
 SHELL = r"""

@@ -136,7 +136,7 @@ static enum err consumer_read(const struct fetch_read *read)
 
     if (may_have_diverged(p))
         return E_NOT_LEADER_OR_FOLLOWER;
-    if (part->offset < part->log_start && partition_withholds_start(p))
+    if (part->offset < part->log_start && partition_start_is_unconfirmed(p))
         return E_KAFKA_STORAGE_ERROR; /* clients retry */
     if (part->last_fetched_epoch >= 0) {
         const struct epoch_end end = partition_epoch_end(p, part->last_fetched_epoch);

@@ -76,12 +76,9 @@ enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, i
     struct log_range range;
     enum err err;
 
-    if (records_may_be_lost(read->partition, part->offset, !read->reader->is_broker)) {
-        partition_hurry_comparison(read->partition, READER_CONSUMER);
+    if (records_may_be_lost(read->partition, part->offset, !read->reader->is_broker))
         return E_CORRUPT_MESSAGE;
-    }
-    /* A follower that had copied a gap would confirm it. */
-    if (read->reader->is_broker && partition_withholds_gap(read->partition, part->offset))
+    if (read->reader->is_broker && partition_withholds_offset(read->partition, part->offset))
         return E_REPLICA_NOT_AVAILABLE;
     partition_check_if_refetched(read->owner->partitions, read->partition, read->reader->kind->watches,
                                  part->offset);

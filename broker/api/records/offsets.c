@@ -109,8 +109,7 @@ static enum err find_partition_offset(struct list_worker *w, struct partition *p
     const enum err retry = version >= 5 ? E_OFFSET_NOT_AVAILABLE : E_LEADER_NOT_AVAILABLE;
     enum err err = E_OK, not_known = E_OK;
 
-    if (part->timestamp != LATEST &&
-        (l->is_for_replica ? partition_start_is_unconfirmed(p) : partition_withholds_start(p)))
+    if (part->timestamp != LATEST && partition_start_is_unconfirmed(p))
         return retry;
     if (l->is_for_replica)
         end = partition_end(p);

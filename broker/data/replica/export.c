@@ -92,8 +92,7 @@ static enum err limit_to_trusted(struct batch_export *e, const struct partition 
 
     if (e->offset < log_start(p->log))
         return refuse(e, E_OFFSET_OUT_OF_RANGE, "its leader no longer has the records");
-    if ((!log_is_verified(p->log) && e->offset < partition_unverified_end(p)) ||
-        records_may_be_lost(p, e->offset, true))
+    if (!log_is_verified(p->log) || records_may_be_lost(p, e->offset, true))
         return refuse(e, E_OFFSET_NOT_AVAILABLE, "its log isn't verified yet");
     *end = p->rep.hw < *end ? p->rep.hw : *end;
     return *end > e->offset ? E_OK : refuse(e, E_OFFSET_NOT_AVAILABLE, "its records aren't committed yet");

@@ -111,6 +111,8 @@ static void on_loaded(struct serving_loop *owner, struct open_log *o, const stru
     if (p->rep.hw < log_start(p->log))
         p->rep.hw = log_start(p->log);
     followed_epoch_load(ps, p);
+    if (partition_is_written_by_kafka(p))
+        log_note_written_by_kafka(p->log);
     move_init_partition(p);
     waits_init_partition(p);
     watchers_init_partition(p);
@@ -410,7 +412,7 @@ static int64_t explained_start(const struct partition *p)
 {
     const int64_t start = log_start(p->log);
 
-    if (log_is_verified(p->log) || start != p->from_disk.first)
+    if (log_doubt(p->log) != DOUBT_NO_MANIFEST || start != p->from_disk.first)
         return start;
     if (partition_tier(p) && start <= partition_tier(p)->end)
         return start;

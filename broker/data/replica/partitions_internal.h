@@ -125,7 +125,7 @@ struct partition {
     bool throttled_follower; /* the same for follower.replication.throttled.replicas */
     /* The log's start and end when it was loaded. A truncation lowers the end. */
     struct offset_range from_disk;
-    uint32_t n_refutations; /* partition_refutations() */
+    uint32_t n_corrections; /* partition_corrections() */
     int64_t deleted_below;  /* DeleteRecords has named this offset, or another replica starts there */
 
     struct replication rep; /* changed only by the functions of replication.h */

@@ -178,8 +178,8 @@ static void take_turn_back(struct msg *call)
 
 /* ---- choosing a log ---- */
 
-/* A comparison may take days, or need a broker that is down. Compaction changes no live record, and the disk must not fill up. */
-static void limit_wait_for_comparison(const struct cleaner *c, struct cleaned *row, struct log *log)
+/* The copy of an unverified log may take days, or need a broker that is down. Compaction changes no live record, and the disk must not fill up. */
+static void limit_wait_for_verification(const struct cleaner *c, struct cleaned *row, struct log *log)
 {
     const struct serving_loop *owner = c->store->owner;
     const int64_t now = loop_now(owner->loop);
@@ -210,7 +210,7 @@ static enum err find_range(struct cleaner *c, const struct open_log *o, struct c
     if (!row || row->broken || loop_now(c->store->owner->loop) < row->held_until || log_is_offline(o->log) ||
         log_settings(o->log)->restoring || !store_task_may_start(o))
         return E_OK;
-    limit_wait_for_comparison(c, row, o->log);
+    limit_wait_for_verification(c, row, o->log);
     return find_dirty_range(c->store, o, row, range);
 }
 

@@ -14,7 +14,7 @@
 enum {
     STEP_BYTES = 256 << 10, /* bytes of records that one step of loading replays */
     RECORD_MAX = 128 << 20,
-    COMPARISON_POLL_MS = 100,
+    UNVERIFIED_POLL_MS = 100,
     LOAD_RETRY_MS = 1000
 };
 
@@ -385,7 +385,7 @@ static struct coordinator *next_to_load(struct coordinator_set *set, int64_t *la
     list_each (it, &set->list) {
         struct coordinator *c = container_of(it, struct coordinator, link);
 
-        if (((c->phase == COORDINATOR_ACTIVE || c->phase == COORDINATOR_FAILED) && !c->may_be_refuted) ||
+        if (((c->phase == COORDINATOR_ACTIVE || c->phase == COORDINATOR_FAILED) && !c->may_be_corrected) ||
             c->preparing)
             continue;
         if (c->not_before_ns <= loop_now(set->owner->loop))
@@ -562,7 +562,7 @@ static enum err replay_next_chunk(struct coordinator *c, struct partition *p)
 
     if (partition_damage(p)->n > 0)
         return E_CORRUPT_MESSAGE;
-    if (partition_withholds_start(p))
+    if (partition_start_is_unconfirmed(p))
         return E_OFFSET_NOT_AVAILABLE;
     if (c->phase == COORDINATOR_DAMAGED)
         open_core(c);
@@ -573,25 +573,24 @@ static enum err replay_next_chunk(struct coordinator *c, struct partition *p)
     return err ? err : replay_chunk(c);
 }
 
-/* Loading waits a while for the comparison with the other replicas. If that finds the log wrong later, loading starts again. */
+/* Loading waits if a better log is about to replace this one. If the log is corrected later, loading starts again. */
 static void continue_loading(struct coordinator *c)
 {
     struct partition *p = NULL;
     enum err err =
         partition_find(c->owner->partitions, &(struct partition_id){c->topic_id, c->partition}, &p);
-    const bool was_refuted = !err && c->end > 0 && c->refutations != partition_refutations(p);
+    const bool was_corrected = !err && c->end > 0 && c->corrections != partition_corrections(p);
 
     if (!err) {
-        c->refutations = partition_refutations(p);
-        c->may_be_refuted = partition_may_be_refuted(p);
-        partition_hurry_comparison(p, READER_COORDINATOR);
+        c->corrections = partition_corrections(p);
+        c->may_be_corrected = partition_may_be_corrected(p);
     }
-    if (was_refuted) {
+    if (was_corrected) {
         wait_for_repair(c);
     } else if (c->phase == COORDINATOR_ACTIVE || c->phase == COORDINATOR_FAILED) {
         pause_loading(c, LOAD_RETRY_MS);
-    } else if (!err && partition_holds_back_coordinator(p)) {
-        pause_loading(c, COMPARISON_POLL_MS);
+    } else if (!err && partition_holds_back_readers(p)) {
+        pause_loading(c, UNVERIFIED_POLL_MS);
     } else if ((err = err ? err : replay_next_chunk(c, p)) != E_PENDING) {
         if (err && p && partition_damage(p)->n > 0)
             wait_for_repair(c);

@@ -113,8 +113,8 @@ struct coordinator {
     int32_t skipped;    /* records that were skipped because of an error */
     int64_t began_ns;
     int64_t not_before_ns; /* after an error, loading waits until then */
-    bool may_be_refuted;   /* its log, which is then looked at every second */
-    uint32_t refutations;  /* partition_refutations() at the last look */
+    bool may_be_corrected; /* its log, which is then looked at every second */
+    uint32_t corrections;  /* partition_corrections() at the last look */
     bool preparing;        /* the pool loads its log */
 };
 

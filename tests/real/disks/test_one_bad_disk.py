@@ -168,6 +168,24 @@ def test_no_damage_to_a_running_leader_loses_a_record(tmp_path):
     site.start().check_healed()
 
 
+@pytest.mark.parametrize("end", [kill, soak(stop)], ids=name_of)
+def test_an_operator_may_remove_all_deleted_files(tmp_path, end):
+    """`find -name '*.deleted' -delete` on every node takes the manifests too. No record is lost, and no equal segment is written again."""
+    site = Site(tmp_path).form()
+    site.create("orders")
+    site.create("keys", config={"cleanup.policy": "compact", "min.compaction.lag.ms": 86400000})
+    site.write(3 * PER_SEGMENT)
+    site.stop()
+    site.start().wait_in_sync()
+    site.write(3)
+    end(*site.nodes)
+    for node in site.nodes:
+        remove(node.data, "**/*.deleted")
+    site.start().check_healed()
+    until("all are verified", lambda: "aren't verified" not in site.status())
+    assert not any("with a copy from" in node.output() for node in site.nodes)
+
+
 # ---- whole disks ----
 
 @pytest.mark.parametrize("end, settings", [

@@ -294,24 +294,6 @@ def test_a_scrub_repairs_replicas_that_are_all_damaged_in_different_places(site)
     site.check_healed()
 
 
-@pytest.mark.soak
-def test_the_operator_decides_between_two_unverified_replicas_that_differ(tmp_path):
-    site = Site(tmp_path).form()
-    right, wrong, _ = site.nodes
-    site.create("orders", "other", replicas=(1, 2))
-    site.write(10)
-    site.stop()
-    shutil.copy(segments(wrong, "other")[0], segments(wrong, "orders")[0])
-    for manifest in list(site.dir.glob("*/data/orders-0/weir-manifest.*")):
-        manifest.unlink()
-    site.start()
-    until("a broker reports it", lambda: "neither is verified" in all_output(site.nodes))
-    follow(site, "Replicas stay unverified")
-    until("the replicas are equal", lambda: compare_replicas([folder(n, "orders") for n in (right, wrong)], reached=10), ignore=NotWhole)
-    until("they are verified", lambda: "aren't verified" not in site.weir("status").stdout, ignore=AssertionError, longest_pause=0.5)
-    site.check_served()
-
-
 def damage_offset_14_everywhere(site):
     for node in site.nodes:
         flip_in_batch(segments(node, "orders")[0], 14, 100)

@@ -437,15 +437,6 @@ void bad_disks_remove_all_manifests(struct bad_disks *b)
     }
 }
 
-void bad_disks_remove_replica(struct bad_disks *b, int node, int partition)
-{
-    struct file_fault f = new_fault(b, node, FILE_FAULT_removed);
-
-    f.first = f.last = replica_files_read(b->s, f.arena, node, &b->view.partitions[partition].name).dir;
-    if (f.first)
-        (void)try_fault(b, &f);
-}
-
 /* ---- turns ---- */
 
 const char *bad_disks_find_flaw(struct bad_disks *b)

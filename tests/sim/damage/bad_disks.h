@@ -38,7 +38,6 @@ void bad_disks_draw_misdirected_batches(struct bad_disks *b);
 bool bad_disks_has_misdirected_batches(struct bad_disks *b); /* then the manifests must stay */
 /* Leaves the logs of a stopped cluster as Kafka would. That is no damage. Under the second rule it does nothing. */
 void bad_disks_remove_all_manifests(struct bad_disks *b);
-void bad_disks_remove_replica(struct bad_disks *b, int node, int partition); /* as the operator */
 
 /* Causes a few faults. A new turn goes to a node that is down, if there is one. */
 void bad_disks_damage(struct bad_disks *b);

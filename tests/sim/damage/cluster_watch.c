@@ -228,7 +228,7 @@ static bool ends_as_in_manifest(const struct replica_files *r, const struct stor
     if (files.n != 1)
         return false;
     does = manifest_decode(r->arena->heap, stored_file_read(r->s, r->arena, r->node, files.v[0].path), &m) &&
-           !m.unverified && (row = manifest_find_row(&m, s->base)) && row->end == s->end;
+           m.doubt == DOUBT_NONE && (row = manifest_find_row(&m, s->base)) && row->end == s->end;
     manifest_drop(&m);
     return does;
 }

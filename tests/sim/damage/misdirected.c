@@ -46,7 +46,8 @@ static void apply_tip(void *arg, struct uuid topic_id, int32_t partition, const 
 
     if (tip->log_id != m->tip.log_id)
         return;
-    m->unverified |= tip->generation > m->tip.generation;
+    if (tip->generation > m->tip.generation)
+        m->doubt = DOUBT_NO_MANIFEST;
     if (tip->manifest_crc == m->tip.manifest_crc && tip->active.row.end >= m->tip.active.row.end)
         m->tip = *tip;
 }
@@ -66,7 +67,7 @@ static int64_t find_covered_size(const struct file_fault *f, const char *dir)
         if (sim_file_size(f->s, f->node, checkpoint) > 0)
             (void)manifest_checkpoint_decode(stored_file_read(f->s, f->arena, f->node, checkpoint), apply_tip,
                                              &m);
-        if (!m.unverified)
+        if (m.doubt == DOUBT_NONE)
             size = base < m.tip.active.row.base    ? INT64_MAX
                    : base == m.tip.active.row.base ? m.tip.active.row.size
                                                    : 0;

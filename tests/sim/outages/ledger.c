@@ -249,7 +249,6 @@ static void on_log_line(struct sim_watcher *w, int node, struct slice line)
         if (!mentions(line, name_of(a)))
             continue;
         a->replicas[node].has_logged_set_aside |= mentions(line, "are set aside in");
-        a->is_disputed |= is_intact(l, node) && mentions(line, "and neither is verified");
     }
 }
 
@@ -296,7 +295,6 @@ static void assess_fault(struct ledger *l, struct account *a, int node, const ch
     note_tears(l, a, node);
     struct losses lost = ledger_update_holders(l, a, node, true);
 
-    a->had_single_copy |= ledger_has_tie(l, a);
     if (lost.n > 0)
         tell(l, a, "  that destroys %d records on node %d, from %lld to %lld", lost.n, node,
              (long long)lost.first, (long long)lost.last);
@@ -306,7 +304,6 @@ static void assess_fault(struct ledger *l, struct account *a, int node, const ch
         if (l->rules.durable && is_intact(l, node) && is_demanded(l, a, e))
             convict(l, describe(l, a, e, node, "has log.durable, and hadn't synced"));
         e->was_hit = true;
-        a->had_single_copy |= damage && __builtin_popcount(e->holders) == 1;
         if (!e->keepers)
             grant_exception(l, a, e, DESTROYED);
     }
@@ -661,11 +658,6 @@ bool ledger_awaits_lost_disk(const struct ledger *l, int partition)
                                                                   : 0;
 
     return node > 0 && l->view->nodes[node]->disks > l->disks_when_whole[node];
-}
-
-bool ledger_awaits_choice(const struct ledger *l, int partition)
-{
-    return l->accounts[partition].had_single_copy && l->accounts[partition].is_disputed;
 }
 
 void ledger_check_range(struct ledger *l, int partition, int64_t start, int64_t end)

@@ -80,8 +80,6 @@ bool ledger_has_lost_transaction(const struct ledger *l, int partition);
  * unclean election loses its disk before the ISR has min.insync.replicas members again. A replica that wins a clean election from
  * outside counts as an ISR only once it has proposed one (metadata/election/witnesses.h, rule 1). */
 bool ledger_awaits_lost_disk(const struct ledger *l, int partition);
-/* True if faults have left a record on one intact replica, which has no manifest and has asked the operator to choose. */
-bool ledger_awaits_choice(const struct ledger *l, int partition);
 /* True if the leader has reported offsets that misdirected batches on several disks keep it from repairing. Fails if a record is gone. */
 bool ledger_awaits_backup(struct ledger *l);
 /* Fails if a demanded record lies outside of the offsets that the leader offers. */

@@ -275,20 +275,6 @@ struct losses ledger_update_holders(struct ledger *l, struct account *a, int nod
     return lost;
 }
 
-bool ledger_has_tie(const struct ledger *l, struct account *a)
-{
-    for (int i = 0; i < a->entries.n; i++) {
-        const struct entry *rival = a->entries.v[i];
-
-        for (const struct entry *e = *bucket_of(a, rival->offset); e && rival->is_misdirected; e = e->next)
-            if (!e->forged_on && e->offset == rival->offset && e->epoch == rival->epoch &&
-                __builtin_popcount(e->holders) == 1 &&
-                rival->forged_on & bad_disks_nodes(l->disks) & ~e->holders)
-                return true;
-    }
-    return false;
-}
-
 struct entry *ledger_find_record(struct account *a, const struct record *r)
 {
     struct entry *e = *bucket_of(a, r->offset);

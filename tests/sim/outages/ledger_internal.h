@@ -64,8 +64,6 @@ struct account {
     struct replica replicas[VIEW_NODES_MAX + 1];
     int forced_elections;    /* requests that may still take effect */
     bool had_risky_election; /* one that may have been unclean, or without a late node */
-    bool had_single_copy;    /* of a record, after damage */
-    bool is_disputed;        /* an intact replica has asked the operator to choose */
     bool has_loss;
     bool has_unseen_loss; /* the only copy of a record may have gone into a file that a fault had removed */
 };
@@ -135,8 +133,6 @@ bool ledger_is_beyond_proof(const struct account *a, const struct entry *e,
 bool ledger_is_segment(const char *path);
 bool ledger_is_smuggled(const struct batch_view *v);
 bool ledger_is_listed_as_aborted(const struct FetchResponse_PartitionData *p, const struct batch_view *batch);
-/* True if a record has one copy, and another node's bad disk has shown a misdirected batch with its offset and epoch. */
-bool ledger_has_tie(const struct ledger *l, struct account *a);
 /* By its offset and value. NULL: no disk has had it. */
 struct entry *ledger_find_record(struct account *a, const struct record *r);
 /* True if no file has ever had one of these offsets, and only the bad disk has later records. Its node wrote into a file that was removed. */

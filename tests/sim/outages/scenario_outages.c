@@ -269,25 +269,6 @@ static void run_round(struct world *w)
     run_outage(w);
 }
 
-/* The recipe for two unverified replicas that differ. Returns false if it applies to no partition. */
-static bool settle_disputes(struct world *w)
-{
-    bool has_acted = false;
-
-    for (int i = 0; i < w->view->n_partitions && bad_disks_nodes(w->disks); i++) {
-        const int node = __builtin_ctz(bad_disks_nodes(w->disks));
-
-        if (!ledger_awaits_choice(w->ledger, i))
-            continue;
-        take_down(w, node, CLEAN_STOP);
-        demand_none(w, find_stopping, "the operator's stop");
-        bad_disks_remove_replica(w->disks, node, i);
-        has_acted = true;
-    }
-    w->held_down = 0;
-    return has_acted;
-}
-
 static void await_healing(struct world *w)
 {
     const char *flaw;
@@ -302,8 +283,6 @@ static void await_healing(struct world *w)
     flaw = run_until_none(w, find_flaw, HEAL_MS);
     if (flaw && ledger_awaits_backup(w->ledger))
         return;
-    if (flaw && settle_disputes(w))
-        flaw = run_until_none(w, find_flaw, HEAL_MS);
     check_none(w, flaw, "the last fault");
     if (run_until_none(w, find_bad_disk, 1000)) { /* its turn lasts until it has read its files again */
         take_down(w, draw_node(w, bad_disks_nodes(w->disks)), KILL);

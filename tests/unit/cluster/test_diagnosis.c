@@ -135,12 +135,6 @@ static void records_set_aside(struct world *w)
     w->brokers[1].committed_set_aside = (struct view_names){&partition, 1};
 }
 
-static void replicas_differ(struct world *w)
-{
-    view_add_status(&w->arena, &w->view, &w->brokers[1],
-                    &(struct NodeStatusResponse){.replicas_differ = true});
-}
-
 #define REPORT_BUCKET(w, broker, ...)                                                                        \
     view_add_status(&(w)->arena, &(w)->view, &(w)->brokers[broker],                                          \
                     &(struct NodeStatusResponse){.bucket = {__VA_ARGS__}})
@@ -282,8 +276,6 @@ static const struct {
     {records_lost, VERDICT_CRITICAL, "offsets 1470-1499 of t-0",
      "`weir scrub --topic t --partition 0 --skip 1470-1499 -b h:1`"},
     {metadata_damaged, VERDICT_CRITICAL, "broker 2 found damage in its metadata log", "metadata.log.dir"},
-    {replicas_differ, VERDICT_CRITICAL, "broker 2 has records that another replica contradicts",
-     "third replica"},
     {records_set_aside, VERDICT_CRITICAL,
      "broker 2 has set aside possibly acknowledged records that their partitions no longer have (t-0 on "
      "broker 2)",

@@ -307,7 +307,7 @@ static struct replica_facts describe_replica(const struct repair_world *w, int i
     return (struct replica_facts){.id = i,
                                   .has_answered = true,
                                   .agrees = true,
-                                  .is_verified = log_is_verified(log),
+                                  .doubt = log_doubt(log),
                                   .is_damaged = log_damage(log)->n > 0,
                                   .may_be_compacted = log_was_compacted(log),
                                   .has_offset = !ranges_contain(log_damage(log), offset),

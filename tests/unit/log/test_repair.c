@@ -1,7 +1,7 @@
 /* Tests the repair of one log from another. */
 #include "log/clean/clean.h"
 #include "log/clean/purges.h"
-#include "log/damage/compare.h"
+#include "log/damage/gaps.h"
 #include "log/damage/scrub.h"
 #include "log/log_internal.h"
 #include "log/producers/snapshot_files.h"
@@ -715,7 +715,8 @@ static void lose_the_first_epochs(struct repair_world *w)
         repair_world_put(w, &key, 1);
         repair_world_roll(w);
     }
-    log_note_difference(w->logs[0], (struct offset_range){0, 2});
+    log_raise_doubt(w->logs[0], DOUBT_NO_MANIFEST);
+    log_note_hole(w->logs[0], (struct offset_range){0, 2});
     CHECK_EQ(repair_pass_offsets(w->logs[0], 0).end, 1);
     (void)epochs_truncate_start(&w->logs[0]->epochs, 2);
     CHECK_EQ(repair_pass_offsets(w->logs[0], 0).end, 2);
@@ -749,7 +750,7 @@ static void plant_segments_and_repair(struct repair_world *w, int32_t epoch)
         CHECK_OK(log_roll_durably(log));
         bytes_drop(&batch);
     }
-    log->manifest.unverified = true;
+    log_raise_doubt(log, DOUBT_NO_MANIFEST);
     log_note_damage(log, (struct offset_range){2, 3});
     for (int round = 0; round < 2; round++)
         CHECK_OK(repair_world_repair(w, 0));

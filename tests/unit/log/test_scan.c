@@ -374,7 +374,8 @@ static void scan_during_appends(struct run *r)
 
     fill(r);
     s = log_active(r->w.log);
-    s->unscanned = r->w.log->manifest.unverified = true;
+    s->unscanned = true;
+    log_raise_doubt(r->w.log, DOUBT_NO_MANIFEST);
     log_scrub_init(&x, r->w.log, 0, INT32_MAX);
     CHECK_EQ(log_task_advance(&x.task, WORLD_T0), E_PENDING);
     log_task_work(&x.task);

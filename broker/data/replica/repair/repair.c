@@ -11,7 +11,6 @@
 enum {
     RETRY_FIRST_MS = 50,
     RETRY_MAX_MS = 30000,
-    SILENCE_MS = 30000, /* how long readers wait for replicas whose requests time out */
     /* A leader that blocks a follower is elected again if it may have the last copy of later records. It then stays for this long. */
     REELECTED_MS = 30000,
     /* After a costly round, the back-off may grow to this multiple of the round's duration. */
@@ -28,33 +27,26 @@ struct damaged_replica {
     struct backoff backoff;
     struct round_options next;
     int64_t found_ms;
-    int64_t deposed_ms;       /* when this damage has last cost it the leadership; 0: never */
-    int64_t waiting_since_ms; /* for log.verification.timeout.ms */
-    bool is_waiting;
-    enum log_reader reader; /* who has hurried the comparison */
-    int64_t hurried_ms;
-    int64_t due_ms;       /* since when its round is queued or runs */
-    bool is_contradicted; /* as in struct round_result */
-    enum standing standing;
-    bool may_be_followed;  /* although it is unverified: partition_holds_back_followers() */
-    int64_t contested_end; /* of the last comparison */
+    int64_t deposed_ms; /* when this damage has last cost it the leadership; 0: never */
     enum repair_state state;
     bool has_stalled; /* a whole round has brought no progress, and nothing has changed since it began */
     enum replica_damage reported;
     enum { REPORT_NEW, REPORT_AWAITED, REPORT_DELIVERED } delivery;
     enum repair_obstacle logged;
+
+    /* For an unverified log. */
+    int64_t waiting_since_ms; /* for log.verification.timeout.ms */
+    bool is_waiting;
+    bool wants_copy;
+    bool may_be_followed; /* partition_holds_back_followers() */
+    int32_t leader_epoch;
+    int64_t epoch_began_ms;    /* readers have waited since then */
+    struct better_logs better; /* as the last round of that epoch has found them */
+    bool has_given_way;        /* once is enough: if it leads again, the controller knows no better leader */
 };
 
-/* Each runs one round at a time, and a round may take hours. So there is one for each kind of work that waits for a round. */
-enum queue_kind {
-    QUEUE_REPAIRS,
-    QUEUE_COORDINATORS,
-    QUEUE_CONSUMERS,
-    QUEUE_STARTS,
-    QUEUE_SOON, /* compacted logs, for which followers and compaction may wait */
-    QUEUE_BACKGROUND,
-    QUEUES
-};
+/* Each runs one round at a time. A repair or a copy may take hours, and must not delay the decisions for which readers wait. */
+enum queue_kind { QUEUE_REPAIRS, QUEUE_DECISIONS, QUEUE_COPIES, QUEUES };
 
 struct round_queue {
     struct repairer *repairer;
@@ -88,25 +80,21 @@ static bool is_reelected(const struct damaged_replica *d)
 
 static bool needs_round(const struct damaged_replica *d)
 {
-    const struct log *log = d->partition->log;
-
-    return is_damaged(d->partition) || d->next.alerts_leader ||
-           (!log_is_verified(log) && (log_is_scanned(log) || partition_start_is_unconfirmed(d->partition) ||
-                                      partition_is_hurried(d->partition)));
+    return is_damaged(d->partition) || d->next.alerts_leader || !log_is_verified(d->partition->log);
 }
 
 static enum queue_kind choose_queue(const struct damaged_replica *d)
 {
-    const struct partition *p = d->partition;
-
-    if (is_damaged(p) || d->next.alerts_leader)
+    if (is_damaged(d->partition) || d->next.alerts_leader)
         return QUEUE_REPAIRS;
-    if (partition_is_hurried(p))
-        return d->reader == READER_COORDINATOR ? QUEUE_COORDINATORS : QUEUE_CONSUMERS;
-    if (partition_start_is_unconfirmed(p) &&
-        (!log_is_scanned(p->log) || d->backoff.failures < AGREEMENT_ROUNDS))
-        return QUEUE_STARTS;
-    return log_is_verified(p->log) || log_settings(p->log)->cleanup_compact ? QUEUE_SOON : QUEUE_BACKGROUND;
+    return d->wants_copy ? QUEUE_COPIES : QUEUE_DECISIONS;
+}
+
+static bool has_elapsed(const struct damaged_replica *d, int64_t since_ms, enum config_id setting)
+{
+    const struct partitions *ps = d->repairer->ps;
+
+    return partitions_now_ms(ps) - since_ms >= config_int(ps->owner->config, setting);
 }
 
 /* The scan takes a segment's row from the disk, even for what was appended since the load. */
@@ -114,17 +102,15 @@ static void note_scanned_end(struct damaged_replica *d)
 {
     const struct log *log = d->partition->log;
 
-    if (log_is_verified(log) || !log_is_scanned(log))
+    if (log_is_lent(log))
+        return;
+    if (log_is_verified(log) || !log_is_scanned(log)) {
         d->next.scanned_end = -1;
-    else if (d->next.scanned_end < 0)
+        d->next.checked_below = 0;
+    } else if (d->next.scanned_end < 0) {
         d->next.scanned_end = log_end(log);
-}
-
-int64_t partition_unverified_end(const struct partition *p)
-{
-    const int64_t end = p->damaged ? p->damaged->next.scanned_end : -1;
-
-    return end < 0 ? p->from_disk.end : end < log_end(p->log) ? end : log_end(p->log);
+        backoff_reset(&d->backoff);
+    }
 }
 
 /* ---- rounds ---- */
@@ -138,22 +124,16 @@ static void note_waiting(struct damaged_replica *d, const struct round_result *r
         d->partition->rep.role != ROLE_NONE && log_is_scanned(d->partition->log) && !result->has_progressed;
 }
 
-bool repair_has_timed_out(const struct partitions *ps, int64_t since_ms)
-{
-    return partitions_now_ms(ps) - since_ms >= config_int(ps->owner->config, C_log_verification_timeout_ms);
-}
-
 static bool has_timed_out(const struct damaged_replica *d)
 {
     return d->is_waiting && d->backoff.failures >= AGREEMENT_ROUNDS &&
-           repair_has_timed_out(d->repairer->ps, d->waiting_since_ms);
+           has_elapsed(d, d->waiting_since_ms, C_log_verification_timeout_ms);
 }
 
 static void begin_round(struct msg *step)
 {
     struct round_queue *q = container_of(step, struct round_queue, step);
     struct damaged_replica *d = list_first(&q->due, struct damaged_replica, due);
-    const enum queue_kind kind = (enum queue_kind)(q - q->repairer->queues);
     struct round_options options;
 
     q->is_busy = d && !q->stopped;
@@ -172,8 +152,7 @@ static void begin_round(struct msg *step)
     options.n_failed = d->backoff.failures;
     options.is_reelected = is_reelected(d);
     options.has_timed_out = has_timed_out(d);
-    options.is_hurried = kind == QUEUE_COORDINATORS || kind == QUEUE_CONSUMERS;
-    options.compares_records = kind != QUEUE_REPAIRS && kind != QUEUE_STARTS;
+    options.may_copy = q == &q->repairer->queues[QUEUE_COPIES];
     d->next.alerts_leader = false;
     d->next.is_retry = true;
     repair_round_begin(&q->round, d->partition, &options);
@@ -190,33 +169,21 @@ static void log_failure(struct damaged_replica *d, enum repair_state state, enum
     if (state == REPAIR_IMPOSSIBLE || !obstacle || obstacle == d->logged)
         return;
     d->logged = obstacle;
-    if (obstacle == OBSTACLE_DISPUTED)
-        TRACE(io, log_disputed, log_name(log));
-    else if (obstacle == OBSTACLE_UNDECIDED)
-        TRACE(io, log_not_confirmed, log_name(log));
-    else
-        TRACE(io, damage_not_repaired, log_name(log),
-              obstacle == OBSTACLE_NO_SPACE ? "the disk has no room for the new segments"
-                                            : "it needs a replica that runs, is verified and has no damage");
+    TRACE(io, damage_not_repaired, log_name(log),
+          obstacle == OBSTACLE_NO_SPACE ? "the disk has no room for the new segments"
+                                        : "it needs a replica that runs, is verified and has no damage");
 }
 
-/* A comparison is stuck only when the other replicas have had time to answer. */
-static void note_standing(struct damaged_replica *d, const struct round_result *result)
+static void note_unverified_result(struct damaged_replica *d, const struct round_result *result)
 {
-    const bool had_time =
-        d->backoff.failures >= AGREEMENT_ROUNDS ||
-        (d->reader != READER_NONE && partitions_now_ms(d->repairer->ps) - d->hurried_ms >= SILENCE_MS);
-
-    if (result->standing == STANDING_RIGHT)
-        d->standing = STANDING_RIGHT;
-    else if (result->was_costly && d->standing != STANDING_RIGHT && !d->is_due_again)
-        d->standing = had_time ? result->standing : STANDING_OPEN;
-}
-
-static void set_contradicted(struct damaged_replica *d, bool is_contradicted)
-{
-    d->repairer->ps->owner->node->contradicted_replicas += is_contradicted - d->is_contradicted;
-    d->is_contradicted = is_contradicted;
+    if (result->checked_below > 0 && !is_damaged(d->partition))
+        d->next.checked_below = result->checked_below;
+    if (result->set_aside_below > 0)
+        d->next.set_aside_below = result->set_aside_below;
+    if (result->has_asked)
+        d->better = result->better;
+    d->may_be_followed |= result->may_be_followed;
+    d->wants_copy = result->wants_copy && !d->is_due_again;
 }
 
 static void note_result(struct repairer *rr, struct damaged_replica *d, const struct round_result *result)
@@ -238,19 +205,8 @@ static void note_result(struct repairer *rr, struct damaged_replica *d, const st
     d->state = state;
     d->next.is_retry &= !result->was_interrupted;
     d->has_stalled = d->next.is_retry && !result->has_progressed;
-    d->next.needs_all_replicas |= result->needs_all_replicas;
-    d->next.holds_compaction = result->was_rewritten;
-    if (result->equal_below > d->next.equal_below && !is_damaged(d->partition))
-        d->next.equal_below = result->equal_below;
-    if (result->copied_below > 0)
-        d->next.copied_below = result->copied_below;
-    if (result->was_judged || is_damaged(d->partition))
-        set_contradicted(d, result->is_contradicted);
-    note_standing(d, result);
+    note_unverified_result(d, result);
     note_waiting(d, result);
-    if (result->was_compared)
-        d->contested_end = result->contested_end;
-    d->may_be_followed |= result->was_compared;
     if (result->has_progressed)
         backoff_reset(&d->backoff);
     d->backoff.max_ms = pause_ms > RETRY_MAX_MS ? pause_ms : RETRY_MAX_MS;
@@ -283,8 +239,6 @@ static void schedule_round(struct damaged_replica *d)
     d->is_due_again = true;
     if (rr->is_stopping || d->running || !needs_round(d))
         return;
-    if (list_empty(&d->due))
-        d->due_ms = partitions_now_ms(rr->ps);
     list_remove(&d->due);
     list_add(&q->due, &d->due);
     if (!q->is_busy)
@@ -306,7 +260,8 @@ static struct damaged_replica *find_or_add_replica(struct partitions *ps, struct
     if (d)
         return d;
     d = p->damaged = heap_alloc(ps->heap, sizeof(*d));
-    *d = (struct damaged_replica){.repairer = ps->repairer, .partition = p, .next.scanned_end = -1};
+    *d = (struct damaged_replica){
+        .repairer = ps->repairer, .partition = p, .next.scanned_end = -1, .leader_epoch = -1};
     list_init(&d->due);
     backoff_init(&d->backoff, on_backoff_ended);
     d->backoff.first_ms = RETRY_FIRST_MS;
@@ -351,11 +306,31 @@ void repair_forget(struct partitions *ps, struct partition *p)
         d->running->replica = NULL;
     }
     report(d, REPLICA_WHOLE);
-    set_contradicted(d, false);
     list_remove(&d->due);
     backoff_reset(&d->backoff);
     heap_free(ps->heap, d);
     p->damaged = NULL;
+}
+
+/* The copy of a compacted log may take hours, and its readers would wait for it. So its leader reports damage, and the controller
+ * elects a verified replica. */
+static bool gives_way(const struct damaged_replica *d)
+{
+    const struct partition *p = d->partition;
+
+    return p->rep.role == ROLE_LEADER && d->better.may_take_over && !d->has_given_way &&
+           log_doubt(p->log) > DOUBT_FROM_KAFKA && log_settings(p->log)->cleanup_compact;
+}
+
+static void note_leader_epoch(struct damaged_replica *d)
+{
+    if (d->leader_epoch == d->partition->rep.leader_epoch)
+        return;
+    d->has_given_way |=
+        d->reported == REPLICA_DAMAGED && d->state == REPAIR_NONE && d->partition->rep.role == ROLE_FOLLOWER;
+    d->leader_epoch = d->partition->rep.leader_epoch;
+    d->epoch_began_ms = partitions_now_ms(d->repairer->ps);
+    d->better = (struct better_logs){.end = INT64_MAX};
 }
 
 /* Reports the replica's state, and frees the struct if there is nothing left to do. */
@@ -365,14 +340,15 @@ static void update_replica(struct damaged_replica *d)
 
     ASSERT(p->damaged == d && (!d->running || list_empty(&d->due)));
     note_scanned_end(d);
+    note_leader_epoch(d);
     if (!ranges_overlap(log_damage(p->log), d->next.skip)) /* the permission doesn't hold for later damage */
         d->next.skip = (struct offset_range){0};
     if (!is_damaged(p)) {
         d->state = REPAIR_NONE;
         d->deposed_ms = 0;
-        report(d, !log_is_verified(p->log) ? REPLICA_UNVERIFIED
-
-                                           : REPLICA_WHOLE);
+        report(d, log_is_verified(p->log) ? REPLICA_WHOLE
+                  : gives_way(d)          ? REPLICA_DAMAGED
+                                          : REPLICA_UNVERIFIED);
     } else if (d->reported != REPLICA_BLOCKS_FOLLOWER || p->rep.role != ROLE_LEADER) {
         if (d->reported == REPLICA_BLOCKS_FOLLOWER)
             d->deposed_ms = partitions_now_ms(d->repairer->ps);
@@ -386,21 +362,13 @@ static void update_replica(struct damaged_replica *d)
         schedule_round(d);
 }
 
-static void reopen_for_readers(struct damaged_replica *d)
-{
-    d->standing = STANDING_OPEN;
-    d->reader = READER_NONE;
-}
-
 void repair_retry(struct partitions *ps, struct partition *p)
 {
     struct damaged_replica *d = p->damaged;
 
     if (!d)
         return;
-    d->has_stalled = d->next.is_retry = d->next.needs_all_replicas = false;
-    if (d->standing == STANDING_STUCK) /* a replica may have returned */
-        reopen_for_readers(d);
+    d->has_stalled = d->next.is_retry = d->wants_copy = false;
     backoff_reset(&d->backoff);
     schedule_round(d);
     update_replica(d);
@@ -415,24 +383,12 @@ void repair_check(struct partitions *ps, struct partition *p, bool has_grown)
         d->found_ms = d->state == REPAIR_NONE ? partitions_now_ms(ps) : d->found_ms;
         d->state = REPAIR_RUNNING;
         d->may_be_followed = d->is_waiting = false;
-        d->next.equal_below = 0;
-        reopen_for_readers(d);
+        d->next.checked_below = 0;
         ps->repairer->n_found++;
         repair_retry(ps, p);
     } else if (d) {
         update_replica(d);
     }
-}
-
-bool partition_holds_back_followers(const struct partition *p)
-{
-    return !log_is_verified(p->log) && !(p->damaged && p->damaged->may_be_followed);
-}
-
-bool partition_withholds_gap(const struct partition *p, int64_t offset)
-{
-    return !log_is_verified(p->log) && log_is_between_segments(p->log, offset) &&
-           (partition_holds_back_followers(p) || offset < p->damaged->contested_end);
 }
 
 void repair_alert_leader(struct partitions *ps, struct partition *p)
@@ -508,74 +464,46 @@ enum err partition_skip_damage(struct partitions *ps, struct partition *p, struc
 
 /* ---- readers ---- */
 
-static bool concerns_readers(const struct partition *p)
-{
-    const struct damaged_replica *d = p->damaged;
-
-    if (!d || log_is_verified(p->log) || p->rep.n == 0 || d->standing == STANDING_RIGHT)
-        return false;
-    return d->reader == READER_NONE || !repair_has_timed_out(d->repairer->ps, d->hurried_ms);
-}
-
-/* That a comparison takes long is no sign of damage. */
-static bool have_readers_waited_enough(const struct damaged_replica *d, int64_t since_ms)
-{
-    const struct partitions *ps = d->repairer->ps;
-
-    return !d->is_contradicted && !is_damaged(d->partition) &&
-           partitions_now_ms(ps) - since_ms >= config_int(ps->owner->config, C_log_verification_max_wait_ms);
-}
-
 bool partition_holds_back_readers(const struct partition *p)
 {
     const struct damaged_replica *d = p->damaged;
 
-    return concerns_readers(p) && d->standing == STANDING_OPEN &&
-           (d->reader == READER_NONE || !have_readers_waited_enough(d, d->hurried_ms));
+    if (!d || log_doubt(p->log) <= DOUBT_FROM_KAFKA || p->rep.n == 0)
+        return false;
+    if (d->better.is_at_hand)
+        return !has_elapsed(d, d->epoch_began_ms, C_log_verification_timeout_ms);
+    return !d->better.is_known && !has_elapsed(d, d->epoch_began_ms, C_log_verification_max_wait_ms);
 }
 
-bool partition_holds_back_coordinator(const struct partition *p)
-{
-    return partition_is_hurried(p) && partition_holds_back_readers(p);
-}
-
-bool partition_withholds_start(const struct partition *p)
-{
-    const struct damaged_replica *d = p->damaged;
-    const bool is_vote_pending =
-        d && (d->running || !list_empty(&d->due)) && d->backoff.failures < AGREEMENT_ROUNDS;
-
-    return partition_start_is_unconfirmed(p) &&
-           !(is_vote_pending && have_readers_waited_enough(d, d->due_ms));
-}
-
-bool partition_is_hurried(const struct partition *p)
-{
-    return concerns_readers(p) && p->damaged->reader != READER_NONE;
-}
-
-void partition_hurry_comparison(struct partition *p, enum log_reader reader)
-{
-    struct damaged_replica *d = p->damaged;
-
-    if (!concerns_readers(p) || d->reader >= reader || is_damaged(p))
-        return;
-    d->reader = reader;
-    d->hurried_ms = partitions_now_ms(d->repairer->ps);
-    schedule_round(d);
-}
-
-bool partition_may_be_refuted(const struct partition *p)
+bool partition_may_be_corrected(const struct partition *p)
 {
     return p->damaged != NULL;
 }
 
-uint32_t partition_refutations(const struct partition *p)
+uint32_t partition_corrections(const struct partition *p)
 {
-    return p->n_refutations;
+    return p->n_corrections;
 }
 
 /* ---- a replica as the source ---- */
+
+/* A log that has only missed a purge has the right offsets and leader epochs. */
+bool partition_holds_back_followers(const struct partition *p)
+{
+    return !log_is_verified(p->log) && log_doubt(p->log) != DOUBT_MISSED_PURGE &&
+           !(p->damaged && p->damaged->may_be_followed);
+}
+
+bool partition_withholds_offset(const struct partition *p, int64_t offset)
+{
+    const struct log *log = p->log;
+
+    if (log_doubt(log) <= DOUBT_FROM_KAFKA || (p->damaged && offset >= p->damaged->better.end))
+        return false;
+    return offset < log_missed_purges_below(log) ||
+           (log_doubt(log) == DOUBT_NO_MANIFEST && offset < p->from_disk.end &&
+            log_may_have_gap_near(log, offset));
+}
 
 /* A leader outside the ISR is a new process, whose image still shows what the last one led. */
 bool partition_agrees_with_leader(const struct partition *p)
@@ -594,9 +522,8 @@ struct replica_facts partition_facts(const struct partitions *ps, const struct p
     return (struct replica_facts){.id = p->rep.self,
                                   .has_answered = true,
                                   .agrees = partition_agrees_with_leader(p),
-                                  .is_verified = log_is_verified(log),
+                                  .doubt = log_doubt(log),
                                   .is_damaged = is_damaged(p),
-                                  .missed_purges_below = log_missed_purges_below(log),
                                   .may_be_compacted =
                                       log_was_compacted(log) || (!log_is_verified(log) && has_compaction),
                                   .start = log_start(log),

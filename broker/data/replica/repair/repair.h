@@ -1,16 +1,16 @@
-/* Repairs the damaged replicas of one serving loop, and verifies the unverified ones when the scrubber has scanned them. Both states are
+/* Repairs the damaged replicas of one serving loop, and believes or copies the unverified ones. Both states are
  * reported to the controller, which then prefers other leaders.
  *
  *     repair.c           which replica has the next round, and what is reported
  *     repair_round.h     one round
  *     repair_rules.h     its decisions, and why they are safe
- *     comparison.h       the part of a round that verifies, with comparison_rules.h
+ *     unverified.h       the round of an unverified log, with unverified_rules.h
  *     replica_reader.h   its requests to the other replicas
  *
  * A round that doesn't succeed is repeated after a back-off, or at once when the partition's metadata changes or more damage is found.
  *
  * Loop:   the partitions'.
- * Memory: a small struct for each such replica, and a round for each of six queues. */
+ * Memory: a small struct for each such replica, and a round for each of three queues. */
 #pragma once
 #include "base/io.h"
 #include "broker/data/replica/repair/repair_rules.h"
@@ -49,30 +49,21 @@ void partition_blocks_follower(struct partitions *ps, struct partition *p, int32
 
 /* ---- for those who read an unverified log ---- */
 
-enum log_reader { READER_NONE, READER_CONSUMER, READER_COORDINATOR };
-
-/* True while no reader should rely on the log being complete: until it is confirmed, or the replicas that run can't decide. A reader calls
- * the second function, which lets the comparison go first for log.verification.timeout.ms. Readers wait that long only if a replica has
- * contradicted the log, and otherwise for log.verification.max.wait.ms. */
+/* True while no consumer or coordinator should rely on a compacted log being complete, because a better log (unverified_rules.h) is about
+ * to replace it. Readers wait for at most log.verification.max.wait.ms to learn whether there is one, and not for a broker that is down. */
 bool partition_holds_back_readers(const struct partition *p);
-void partition_hurry_comparison(struct partition *p, enum log_reader reader);
-bool partition_is_hurried(const struct partition *p);
-/* True while a coordinator must not load the log. */
-bool partition_holds_back_coordinator(const struct partition *p);
-/* partition_start_is_unconfirmed() for readers. They wait for replicas that are down, but only log.verification.max.wait.ms for a slow vote. */
-bool partition_withholds_start(const struct partition *p);
-/* How often the other replicas have refuted the log. What was read before that may be wrong or incomplete. */
-uint32_t partition_refutations(const struct partition *p);
-bool partition_may_be_refuted(const struct partition *p);
+/* How often a hole was found in the log, or a copy has replaced it. What was read before that may be wrong or incomplete. */
+uint32_t partition_corrections(const struct partition *p);
+bool partition_may_be_corrected(const struct partition *p);
 
 /* ---- for a replica that is the source ---- */
 
-/* True while followers must neither truncate to this log nor copy its gaps: it is unverified, and the replicas that run have yet to judge
- * it. Those that are down aren't awaited for this, because the partition may need its followers to take writes. */
+/* True while followers must not truncate to this log: it is unverified, and its scan or the running replicas may still show damage in it.
+ * Replicas that are down aren't awaited for this, because the partition may need its followers to take writes. */
 bool partition_holds_back_followers(const struct partition *p);
-/* True if a follower must not pass over a gap at `offset`: as above, or another replica may have records there. That one goes on, and is
- * compared when it has caught up. */
-bool partition_withholds_gap(const struct partition *p, int64_t offset);
+/* True if a follower must not copy from `offset` yet: this unverified log may lack records there that a better log has. The follower's
+ * manifest would hide that loss. The follower with the longest of the better logs never waits, so that this log can then copy it. */
+bool partition_withholds_offset(const struct partition *p, int64_t offset);
 /* True for the leader, and for a follower whose log the leader has found to be a part of its own. */
 bool partition_agrees_with_leader(const struct partition *p);
 struct replica_facts partition_facts(const struct partitions *ps, const struct partition *p);
@@ -85,9 +76,6 @@ void partition_hold_compaction(struct partitions *ps, struct partition *p); /* f
 int64_t partition_damage_age_ms(const struct partitions *ps, const struct partition *p);
 /* True if the replica is in the ISR or the ELR. What it lacks is uncommitted, so it can replace a leader that blocks it. */
 bool partition_may_hand_over_to(const struct partitions *ps, const struct partition *p, int32_t replica);
-/* Below it, the rows of an unverified log were made from what its disk showed. */
-int64_t partition_unverified_end(const struct partition *p);
-bool repair_has_timed_out(const struct partitions *ps, int64_t since_ms); /* log.verification.timeout.ms */
 struct repairer *repairer_new(struct partitions *ps);
 /* Call it when log_damage() has grown or may have changed, and when the log was loaded or scanned. */
 void repair_check(struct partitions *ps, struct partition *p, bool has_grown);

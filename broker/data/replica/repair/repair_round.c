@@ -7,15 +7,12 @@
 #include "log/manifest.h"
 #include "log/set_aside.h"
 
-enum { PIECE_BYTES = 1 << 20 };
-
 static void repair_next_segment(struct repair_round *r, int64_t from);
 static void try_next_pass(struct repair_round *r);
 
 static void end_round(struct repair_round *r)
 {
     r->partition = NULL;
-    log_compare_drop(&r->comparison.compare);
     replica_reader_release(&r->reader);
     r->done(r);
 }
@@ -42,6 +39,16 @@ void round_start_task(struct repair_round *r, struct store_task task)
     store_task_start(r->ps->store, r->partition->open, &r->task);
 }
 
+int64_t round_charge_throttle(struct repair_round *r, int64_t bytes)
+{
+    const struct serving_loop *owner = r->ps->owner;
+    const struct throttle_rate rate = throttle_rate(owner->config, C_log_repair_io_max_bytes_per_second);
+    struct throttle *throttle = &owner->node->throttles->repairs;
+
+    throttle_add(throttle, &rate, bytes, loop_now(owner->loop));
+    return throttle_wait(throttle, &rate, loop_now(owner->loop));
+}
+
 /* ---- a pass ---- */
 
 static enum err finish_log(struct exclusive_job *job, struct log *log)
@@ -54,7 +61,10 @@ static void log_success(const struct repair_round *r, const struct log *log)
     const struct offset_range skip = r->order.skip, offsets = r->order.offsets;
     const int64_t damage_end = r->repair.damage_end < offsets.end ? r->repair.damage_end : offsets.end;
 
-    if (repair_has_skipped(r->pass) && range_is_empty(r->repair.skip))
+    if (!r->repair.own.is_damaged)
+        TRACE(r->ps->io, log_copied, log_name(log), (long long)offsets.first, (long long)offsets.end - 1,
+              r->supplier);
+    else if (repair_has_skipped(r->pass) && range_is_empty(r->repair.skip))
         TRACE(r->ps->io, suspect_offsets_skipped, log_name(log), (long long)skip.first,
               (long long)skip.end - 1);
     else if (repair_has_skipped(r->pass))
@@ -70,8 +80,10 @@ static void on_log_finished(struct exclusive_job *job, enum err err)
 
     if (!err && r->partition)
         log_success(r, r->partition->log);
-    if (!err && r->order.method == REPAIR_COPY && r->order.accepts_gaps)
-        r->result.copied_below = r->order.offsets.end;
+    if (r->partition && !r->repair.own.is_damaged)
+        r->partition->n_corrections++;
+    if (!err && r->order.method == REPAIR_COPY && (r->order.accepts_gaps || !r->repair.own.is_damaged))
+        r->result.checked_below = r->order.offsets.end;
     r->result.has_progressed |= !err;
     r->result.may_succeed_later = true; /* finishing reads the log, and may have found more damage */
     repair_drop(r->pass);
@@ -85,7 +97,10 @@ static void fail_pass(struct repair_round *r, enum repair_outcome outcome)
     r->result.was_costly |= outcome != OUTCOME_INTERRUPTED;
     repair_note_failure(&r->attempts, outcome);
     r->result.was_interrupted |= r->attempts.was_interrupted;
-    try_next_pass(r);
+    if (r->repair.own.is_damaged)
+        try_next_pass(r);
+    else
+        round_postpone(r);
 }
 
 /* What the pass has swapped in counts even if the leader has changed since. */
@@ -113,19 +128,24 @@ static void on_pass_done(struct store_task *t, enum err err)
 }
 
 /* If the source was compacted between two pieces, the first may have had a value, and the second no longer its tombstone. */
+bool round_accept_source(struct repair_round *r)
+{
+    const bool was_rewritten = r->generation >= 0 && r->reader.generation != r->generation;
+
+    r->generation = r->reader.generation;
+    return repair_may_use_source(&r->order, &r->reader.facts) &&
+           !(r->order.method == REPAIR_COPY && was_rewritten);
+}
+
 static void on_piece(struct replica_reader *reader)
 {
     struct repair_round *r = container_of(reader, struct repair_round, reader);
 
     if (!r->is_task_running) {
         end_pass(r);
-    } else if (!round_partition(r) || store_task_is_canceled(&r->task) ||
-               !repair_may_use_source(&r->order, &reader->facts) ||
-               (r->order.method == REPAIR_COPY && r->generation >= 0 &&
-                reader->generation != r->generation)) {
+    } else if (!round_partition(r) || store_task_is_canceled(&r->task) || !round_accept_source(r)) {
         store_task_cancel(r->job.open);
     } else {
-        r->generation = reader->generation;
         r->supplier = reader->piece.is_lacking ? r->supplier : reader->facts.id;
         for (struct replica_facts *other = r->others; other < r->others + r->repair.n_others; other++)
             if (other->id == reader->facts.id) {
@@ -141,21 +161,14 @@ static void on_piece(struct replica_reader *reader)
 static int64_t pause_pass(struct store_task *t)
 {
     struct repair_round *r = container_of(t, struct repair_round, task);
-    const struct serving_loop *owner = r->ps->owner;
-    const struct throttle_rate rate = throttle_rate(owner->config, C_log_repair_io_max_bytes_per_second);
-    struct throttle *throttle = &owner->node->throttles->repairs;
     struct replica_query query = {.max_bytes = PIECE_BYTES,
                                   .holds_compaction = r->order.method == REPAIR_COPY};
-    int64_t wait_ns;
+    const int64_t wait_ns = round_charge_throttle(r, repair_bytes_written(r->pass) - r->throttled_bytes);
     int source;
 
-    throttle_add(throttle, &rate, repair_bytes_written(r->pass) - r->throttled_bytes, loop_now(owner->loop));
     r->throttled_bytes = repair_bytes_written(r->pass);
-    wait_ns = repair_outcome(r->pass) == OUTCOME_INSTALLED
-                  ? 0
-                  : throttle_wait(throttle, &rate, loop_now(owner->loop));
     if (!repair_needs(r->pass, &source, &query.offset))
-        return wait_ns;
+        return repair_outcome(r->pass) == OUTCOME_INSTALLED ? 0 : wait_ns;
     query.broker = r->sources[source];
     if (!r->reader.is_reading)
         replica_reader_send(&r->reader, r->partition, query, on_piece);
@@ -168,6 +181,8 @@ static enum err prepare_log(struct exclusive_job *job, struct log *log)
     const struct repair_round *r = container_of(job, struct repair_round, job);
     enum err err = repair_prepare(log, &r->order);
 
+    if (!err && r->sets_aside)
+        return log_set_aside_if_room(log, r->order.offsets, r->set_aside_room);
     if (err || range_is_empty(r->order.skip) || !range_is_empty(r->repair.skip))
         return err;
     return log_set_aside(log, r->order.skip, 0, r->set_aside_room);
@@ -179,6 +194,8 @@ static void on_log_prepared(struct exclusive_job *job, enum err err)
     struct repair_round *r = container_of(job, struct repair_round, job);
     struct partition *p = round_partition(r);
 
+    if (!err && r->sets_aside)
+        r->result.set_aside_below = r->order.offsets.end;
     if (err || !p || !store_task_may_start(p->open)) {
         fail_pass(r, err == E_FULL ? OUTCOME_NO_SPACE : OUTCOME_INTERRUPTED);
         return;
@@ -191,21 +208,28 @@ static void on_log_prepared(struct exclusive_job *job, enum err err)
         r, (struct store_task){.task = repair_task(r->pass), .pause_ns = pause_pass, .done = on_pass_done});
 }
 
+void round_start_pass(struct repair_round *r)
+{
+    struct partition *p = r->partition;
+
+    r->order.loaded_end = p->from_disk.end;
+    r->set_aside_room = store_set_aside_room(r->ps->store, p->open);
+    r->job = (struct exclusive_job){.queue = DIR_OPEN, .work = prepare_log, .done = on_log_prepared};
+    exclusive_job_start(&r->job, p->open);
+}
+
 static void try_next_pass(struct repair_round *r)
 {
     struct partition *p = round_partition(r);
 
     if (p && repair_choose(&r->repair, &r->attempts, &r->order, r->sources)) {
-        r->order.loaded_end = p->from_disk.end;
-        r->set_aside_room = store_set_aside_room(r->ps->store, p->open);
-        r->job = (struct exclusive_job){.queue = DIR_OPEN, .work = prepare_log, .done = on_log_prepared};
-        exclusive_job_start(&r->job, p->open);
+        round_start_pass(r);
         return;
     }
     r->result.may_succeed_later |= repair_may_succeed_later(&r->repair, &r->attempts);
     for (int i = 0; i < r->repair.n_others; i++)
         r->result.has_repairing_source |= r->others[i].is_repairing;
-    if (p && r->repair.own.is_damaged && r->options.n_failed >= AGREEMENT_ROUNDS && !r->result.obstacle)
+    if (p && r->options.n_failed >= AGREEMENT_ROUNDS && !r->result.obstacle)
         r->result.obstacle = OBSTACLE_NO_SOURCE;
     repair_next_segment(r, r->repair.offsets.end);
 }
@@ -242,9 +266,12 @@ static void on_replica_described(struct replica_reader *reader)
 {
     struct repair_round *r = container_of(reader, struct repair_round, reader);
     const struct partition *p = round_partition(r);
+    const struct replica *other = p ? replication_follower(&p->rep, reader->facts.id) : NULL;
     const struct replica_query probe = {.broker = reader->facts.id,
                                         .offset = p ? find_probe_offset(r, p, &reader->facts) : -1};
 
+    reader->facts.is_running = true;
+    reader->facts.fetched_end = other && p->rep.role == ROLE_LEADER ? other->end : -1;
     reader->facts.may_take_over = p && partition_may_hand_over_to(r->ps, p, reader->facts.id);
     r->others[r->repair.n_others++] = reader->facts;
     if (probe.offset >= 0)
@@ -280,17 +307,16 @@ static void ask_next_replica(struct repair_round *r)
         }
         r->others[r->repair.n_others++] = (struct replica_facts){.id = other->id};
     }
-    if (p && p->rep.role == ROLE_LEADER && delete_as_others_have(r, p)) {
+    repair_rank_sources(r->others, r->repair.n_others);
+    if (!r->repair.own.is_damaged)
+        unverified_on_replicas_asked(r);
+    else if (p && p->rep.role == ROLE_LEADER && delete_as_others_have(r, p))
         round_postpone(r);
-        return;
-    }
-    /* If none vouches for the whole segment, one may do so for its first damage. */
-    repair_rank_sources(r->others, r->repair.n_others, (struct offset_range){r->wanted, r->wanted + 1});
-    repair_rank_sources(r->others, r->repair.n_others, r->repair.offsets);
-    try_next_pass(r);
+    else
+        try_next_pass(r);
 }
 
-static void begin_repair(struct repair_round *r, struct offset_range offsets, int64_t wanted)
+void round_ask_replicas(struct repair_round *r, struct offset_range offsets, int64_t wanted)
 {
     const struct partition *p = r->partition;
     const struct ranges *damage = log_damage(p->log);
@@ -310,6 +336,7 @@ static void begin_repair(struct repair_round *r, struct offset_range offsets, in
                                      .is_reelected = r->options.is_reelected,
                                      .is_retry = r->options.is_retry};
     r->wanted = wanted;
+    r->sets_aside = false;
     r->attempts = (struct repair_attempts){0};
     ask_next_replica(r);
 }
@@ -327,7 +354,7 @@ static void find_damaged_segment(struct msg *step)
     first = ranges_next(log_damage(p->log), r->wanted).first;
     first = first > r->wanted ? first : r->wanted;
     if (first < log_end(p->log))
-        begin_repair(r, repair_pass_offsets(p->log, first), first);
+        round_ask_replicas(r, repair_pass_offsets(p->log, first), first);
     else
         end_round(r);
 }
@@ -346,7 +373,7 @@ static void examine_log(struct replica_reader *reader)
     struct partition *p = round_partition(r);
 
     if (p && log_damage(p->log)->n == 0 && !log_is_verified(p->log))
-        comparison_begin(r);
+        unverified_begin_round(r);
     else
         repair_next_segment(r, 0);
 }

@@ -7,17 +7,17 @@ bool replica_runs_kafka(const struct replica_facts *replica)
     return replica->end == INT64_MAX;
 }
 
-bool replica_vouches_for(const struct replica_facts *replica, struct offset_range offsets)
+bool replica_is_verified(const struct replica_facts *replica)
 {
-    return replica->is_verified && !replica->is_damaged;
+    return replica->has_answered && replica->doubt == DOUBT_NONE;
 }
 
-void repair_rank_sources(struct replica_facts *others, int n, struct offset_range offsets)
+void repair_rank_sources(struct replica_facts *others, int n)
 {
     for (int i = 0, n_front = 0; i < n; i++) {
         const struct replica_facts other = others[i];
 
-        if (replica_vouches_for(&other, offsets)) {
+        if (replica_is_verified(&other) && !other.is_damaged) {
             others[i] = others[n_front];
             others[n_front++] = other;
         }
@@ -30,7 +30,7 @@ int64_t repair_find_deleted_end(const struct repair_case *c)
 
     for (const struct replica_facts *other = c->others; other < c->others + c->n_others; other++) {
         /* It may have another history. But no follower truncates for an unverified leader, so that one can't wait. */
-        if (!other->is_verified || (!other->agrees && c->own.is_verified))
+        if (!replica_is_verified(other) || (!other->agrees && replica_is_verified(&c->own)))
             return 0;
         end = other->start < end ? other->start : end;
     }
@@ -44,7 +44,8 @@ bool repair_may_use_source(const struct repair_order *order, const struct replic
     if (order->method == REPAIR_FILL)
         return (order->accepts_diverged ? source->has_answered : source->agrees) &&
                (order->accepts_gaps || !source->may_be_compacted);
-    return source->agrees && (source->is_verified || (order->accepts_kafka && replica_runs_kafka(source))) &&
+    return source->agrees &&
+           (replica_is_verified(source) || (order->accepts_kafka && replica_runs_kafka(source))) &&
            (order->accepts_gaps ? !source->is_damaged : !source->may_be_compacted);
 }
 
@@ -70,7 +71,7 @@ static bool choose_match(const struct repair_case *c, struct repair_attempts *a,
 {
     const int n = a->n_matches;
 
-    if (!c->own.is_verified || n > (a->has_mismatched ? c->n_others : 0))
+    if (!replica_is_verified(&c->own) || n > (a->has_mismatched ? c->n_others : 0))
         return false;
     a->n_matches++;
     *order = (struct repair_order){.method = REPAIR_MATCH,
@@ -103,13 +104,13 @@ static bool needs_diverged_sources(const struct repair_case *c)
     if (agreed_end >= 0 &&
         (agreed_end >= diverged_end || agreed_end >= c->damage_end || agreed_end >= c->offsets.end))
         return false;
-    return c->own.id == c->leader && !c->own.is_verified && !c->awaits_agreement;
+    return c->own.id == c->leader && !replica_is_verified(&c->own) && !c->awaits_agreement;
 }
 
 static bool choose_fill(const struct repair_case *c, struct repair_attempts *a, struct repair_order *order,
                         int32_t *sources)
 {
-    if (c->own.is_verified || c->own.may_be_compacted || a->n_fills++ > 0)
+    if (replica_is_verified(&c->own) || c->own.may_be_compacted || a->n_fills++ > 0)
         return false;
     *order = (struct repair_order){.method = REPAIR_FILL,
                                    .offsets = c->offsets,
@@ -136,11 +137,11 @@ static bool may_copy(const struct repair_case *c, const struct replica_facts *so
                                    .offsets = c->offsets,
                                    .n_sources = 1,
                                    .accepts_gaps = is_whole,
-                                   .accepts_kafka = is_whole && c->own.is_verified && !c->awaits_agreement &&
-                                                    do_all_others_run_kafka(c)};
+                                   .accepts_kafka =
+                                       is_whole && !c->awaits_agreement && do_all_others_run_kafka(c)};
     if (is_whole)
         order->offsets = (struct offset_range){c->own.start, c->own.end};
-    else if (!c->own.is_verified && !source->is_damaged && source->end >= c->own.end)
+    else if (!replica_is_verified(&c->own) && !source->is_damaged && source->end >= c->own.end)
         order->offsets.end = c->own.end; /* its next segment may begin within one of the right batches */
     if (!repair_may_use_source(order, source) || !source->has_offset || source->start > order->offsets.first)
         return false;
@@ -205,7 +206,7 @@ static void assert_order_valid(const struct repair_case *c, const struct repair_
 
     ASSERT(o->offsets.first <= c->offsets.first && o->offsets.end >= c->offsets.end);
     ASSERT(o->n_sources <= c->n_others);
-    ASSERT(o->method == REPAIR_MATCH ? c->own.is_verified : c->own.agrees);
+    ASSERT(o->method == REPAIR_MATCH ? replica_is_verified(&c->own) : c->own.agrees);
     if (c->own.may_be_compacted || o->accepts_gaps)
         ASSERT(o->method == REPAIR_MATCH || (o->method == REPAIR_COPY ? is_whole : o->skip.end > 0));
 }

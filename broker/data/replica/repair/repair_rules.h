@@ -11,32 +11,34 @@
  *  1. REPAIR_MATCH waits for no leader and no high watermark. Bytes that match the manifest are right, whoever sends them.
  *  2. The other methods need both logs to be a part of the leader's. They then have the same batches, committed or not. Only an
  *     unverified leader that has no other source relies on equal leader epochs instead.
- *  3. Only a verified replica is copied. The exception is a compacted topic whose other replicas all run Kafka, which is
- *     never verified. A verified log then copies one of them, because its manifest shows that its own disk is bad.
+ *  3. Only a verified replica is copied. The exception is a compacted topic whose other replicas all run Kafka.
  *  4. If either log may have been compacted, the whole log is copied, from a replica without damage. A mixture could bring a deleted key
  *     back: one replica may have its value, and the other may have removed its tombstone. Only the operator may accept that.
  *  5. Nothing else is tried after an interrupted pass, which may succeed in the next round. */
 #pragma once
 #include "log/damage/repair.h"
+#include "log/manifest.h"
 
-/* What a replica says about itself. Kafka's replicas are never verified. */
+/* What a replica says about itself, when it is asked for an offset. */
 struct replica_facts {
     int32_t id;
-    bool has_answered; /* otherwise the fields below are zero */
-    bool agrees;       /* it leads, or the leader has found its log to be a part of its own */
-    bool is_verified, is_damaged, may_be_compacted;
+    bool is_running;      /* from the metadata */
+    bool has_answered;    /* otherwise the fields below are zero */
+    bool agrees;          /* it leads, or the leader has found its log to be a part of its own */
+    enum log_doubt doubt; /* DOUBT_FROM_KAFKA if it runs Kafka */
+    bool is_damaged, may_be_compacted;
     bool is_repairing;    /* partition_is_repairing() */
-    bool has_offset;      /* the one that it was asked for */
+    bool has_offset;      /* the offset is neither damaged nor outside its log */
+    bool has_gap;         /* and yet no batch has it */
     bool may_take_over;   /* from the metadata: it is in the ISR or the ELR */
     int64_t start;        /* -1: not known */
     int64_t end;          /* INT64_MAX: not known */
+    int64_t fetched_end;  /* its end, if it has fetched from the asking replica; otherwise -1 */
     int64_t shared_below; /* it doesn't agree, but equals the leader's log before that offset; 0: not known */
-    int64_t compacted_below;
-    int64_t missed_purges_below; /* log/clean/purges.h */
+    int64_t newest_ms;    /* no batch up to the offset has a later timestamp */
 };
 bool replica_runs_kafka(const struct replica_facts *replica);
-/* True if its batches there are right whichever disk is bad: they match rows that were made from the right ones. */
-bool replica_vouches_for(const struct replica_facts *replica, struct offset_range offsets);
+bool replica_is_verified(const struct replica_facts *replica);
 
 struct repair_case {
     struct replica_facts own;
@@ -60,8 +62,8 @@ struct repair_attempts {
     bool has_mismatched, was_interrupted;
 };
 
-/* Moves the replicas that vouch for the offsets to the front. Another may have copied the very batches that are to be replaced. */
-void repair_rank_sources(struct replica_facts *others, int n, struct offset_range offsets);
+/* Moves the replicas that are verified and have no damage to the front. */
+void repair_rank_sources(struct replica_facts *others, int n);
 /* Returns the offset below which the damaged log may delete its records: all other replicas have done so, and are verified. A log can
  * forget a deletion, and nobody could repair those offsets. 0: there is no such offset. */
 int64_t repair_find_deleted_end(const struct repair_case *c);

@@ -9,8 +9,12 @@ enum {
 
 static void end_read(struct replica_reader *r)
 {
+    struct batch_view first;
+
     r->facts.id = r->call.to.node;
     r->facts.has_offset = !r->piece.is_lacking;
+    r->facts.has_gap =
+        r->facts.has_offset && (batch_head(r->piece.batches, &first) || first.base_offset > r->in->offset);
     r->piece.may_diverge = !r->facts.agrees;
     r->is_reading = false;
     r->done(r);
@@ -24,6 +28,8 @@ static void assume_facts(struct replica_reader *r)
     r->facts = (struct replica_facts){.has_answered = true,
                                       .agrees = r->is_eligible,
                                       .may_be_compacted = r->is_topic_compacted,
+                                      .doubt = DOUBT_FROM_KAFKA,
+                                      .newest_ms = INT64_MAX,
                                       .start = -1,
                                       .end = INT64_MAX};
 }
@@ -47,6 +53,7 @@ static void take_fetched(struct replica_reader *r, const struct FetchResponse_Pa
         r->piece.end = v.last_offset + 1;
     }
     r->piece.is_lacking = r->facts.is_damaged = r->piece.batches.len == 0;
+    r->headers_crc = batches_headers_crc(r->in->headers_crc, r->piece.batches, r->in->headers_end);
 }
 
 static void on_fetched(struct node_call *call)
@@ -84,24 +91,30 @@ static void fetch_from_kafka(struct replica_reader *r)
 
 /* ---- weir ---- */
 
+/* weir 0.3.0 doesn't say why a log is unverified. */
+static enum log_doubt read_doubt(const struct ReadReplicaResponse *out)
+{
+    if (out->is_verified)
+        return DOUBT_NONE;
+    return out->doubt == DOUBT_FROM_KAFKA || out->doubt == DOUBT_MISSED_PURGE ? (enum log_doubt)out->doubt
+                                                                              : DOUBT_NO_MANIFEST;
+}
+
 static void take_response(struct replica_reader *r, const struct ReadReplicaResponse *out)
 {
     r->generation = out->generation;
-    r->piece = (struct repair_piece){.end = out->end_offset,
-                                     .is_lacking = out->is_lacking,
-                                     .batches = out->records,
-                                     .has_headers_crc = out->headers_crc >= 0,
-                                     .headers_crc = (uint32_t)out->headers_crc};
+    r->piece =
+        (struct repair_piece){.end = out->end_offset, .is_lacking = out->is_lacking, .batches = out->records};
+    r->headers_crc = (uint32_t)out->headers_crc;
     r->facts = (struct replica_facts){.has_answered = true,
                                       .agrees = out->agrees_with_leader,
-                                      .is_verified = out->is_verified,
+                                      .doubt = read_doubt(out),
                                       .is_damaged = out->is_damaged,
                                       .is_repairing = out->is_repairing,
                                       .may_be_compacted = out->may_be_compacted,
                                       .start = out->log_start_offset,
                                       .end = out->log_end_offset,
-                                      .missed_purges_below = out->missed_purges_below,
-                                      .compacted_below = out->compacted_below};
+                                      .newest_ms = out->newest_timestamp};
 }
 
 static void on_response(struct node_call *call)
@@ -148,6 +161,7 @@ void replica_reader_send(struct replica_reader *r, const struct partition *p, st
     in->max_bytes = query.max_bytes;
     in->hold_compaction = query.holds_compaction;
     in->headers_end = query.headers_end;
+    in->headers_crc = query.headers_crc;
     in->accepts_uncommitted = true;
     r->call = (struct node_call){.to = to_node(query.broker),
                                  .api_key = API_ReadReplica,

@@ -21,6 +21,7 @@ struct replica_query {
     bool holds_compaction;
     /* Asks for a CRC of headers, at most up to that offset; 0: asks for batches. Kafka sends batches anyway. */
     int64_t headers_end;
+    uint32_t headers_crc; /* of the earlier batches, which that CRC continues */
 };
 
 struct replica_reader {
@@ -28,7 +29,8 @@ struct replica_reader {
     /* The result. A replica that hasn't answered lacks everything. */
     struct replica_facts facts;
     struct repair_piece piece;
-    int64_t generation; /* changes when that replica rewrites a segment */
+    uint32_t headers_crc; /* up to the piece's end, if the query has asked for it */
+    int64_t generation;   /* changes when that replica rewrites a segment */
     /* ---- replica_reader.c's own ---- */
     struct partitions *ps;
     struct channel *channel; /* NULL: nothing was sent yet */

@@ -1,6 +1,6 @@
 #include "broker/data/replica/repair/replica_server.h"
 #include "broker/data/replica/repair/repair.h"
-#include "log/damage/compare.h"
+#include "log/clean/purges.h"
 #include "proto/wire.h"
 
 /* Larger reads of tiny batches block the serving loop for too long. */
@@ -29,7 +29,7 @@ static void describe_batches(struct record_reader *reader, struct slice batches,
     struct batch_view v;
 
     if (wants_headers_crc(read->in))
-        read->out->headers_crc = batches_headers_crc(batches, read->in->headers_end);
+        read->out->headers_crc = batches_headers_crc(read->in->headers_crc, batches, read->in->headers_end);
     while (!batch_next(&batches, &v))
         read->out->end_offset = v.last_offset + 1;
 }
@@ -74,7 +74,7 @@ static enum err find_batches(struct served_read *read, struct partition *p)
     if (wants_headers_crc(in)) {
         limits.max_bytes = READ_BYTES_MAX;
         limits.up_to = in->headers_end < limits.up_to ? in->headers_end : limits.up_to;
-        read->out->headers_crc = 0;
+        read->out->headers_crc = in->headers_crc;
     }
     err = lacking_until(log, in->offset) > in->offset ? E_OK
                                                       : records_find(&read->reader, p, in->offset, &limits);
@@ -97,7 +97,7 @@ static bool answer_from_manifest(struct served_read *read, const struct log *log
     const struct ReadReplicaRequest *in = read->in;
     uint32_t crc;
 
-    if (!wants_headers_crc(in) || log_is_lent(log) ||
+    if (!wants_headers_crc(in) || in->headers_crc != 0 || log_is_lent(log) ||
         !log_knows_headers_crc(log, (struct offset_range){in->offset, in->headers_end}, &crc))
         return false;
     read->out->headers_crc = crc;
@@ -114,10 +114,12 @@ static void describe_replica(struct served_read *read, struct partition *p)
     read->out->log_start_offset = facts.start;
     read->out->log_end_offset = facts.end;
     read->out->agrees_with_leader = facts.agrees;
-    read->out->is_verified = facts.is_verified;
+    read->out->is_verified = replica_is_verified(&facts);
+    read->out->doubt = (int8_t)facts.doubt;
+    read->out->newest_timestamp = log_newest_timestamp(partition_log(p), read->in->offset);
     read->out->is_damaged = facts.is_damaged;
     read->out->may_be_compacted = facts.may_be_compacted;
-    read->out->missed_purges_below = facts.missed_purges_below;
+    read->out->missed_purges_below = log_missed_purges_below(partition_log(p));
     read->out->compacted_below = partition_compacted_below(owner->partitions, p);
     read->out->generation =
         (int64_t)((uint64_t)(self ? self->reg.epoch : 0) << 24) ^ log_rewrites(partition_log(p));

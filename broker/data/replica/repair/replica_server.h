@@ -4,7 +4,8 @@
  *     Records          otherwise, all batches that it has there. Their CRCs and headers were checked just now, and a wrong one is noted
  *                      as damage. Only a compacted log that IsDamaged can't vouch for the headers
  *     Generation       changes when a segment is rewritten. HoldCompaction asks that this doesn't happen for a while
- *     HeadersCrc       in place of Records, if HeadersEnd is after Offset: a CRC of the headers of those batches that begin before HeadersEnd
+ *     HeadersCrc       in place of Records, if HeadersEnd is after Offset: a CRC of the headers of those batches that begin before HeadersEnd.
+ *                      It continues the request's HeadersCrc
  *     the other tags   see struct replica_facts
  *
  * The batches needn't be committed.

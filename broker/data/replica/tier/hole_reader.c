@@ -18,8 +18,9 @@ static void pass_over_replica(struct hole_reader *c)
 static void on_fetched(struct replica_reader *r)
 {
     struct hole_reader *c = container_of(r, struct hole_reader, reader);
-    struct slice rest =
-        r->facts.agrees && r->facts.is_verified && !r->facts.is_damaged ? r->piece.batches : SLICE_NULL;
+    struct slice rest = r->facts.agrees && replica_is_verified(&r->facts) && !r->facts.is_damaged
+                            ? r->piece.batches
+                            : SLICE_NULL;
     struct batch_view v;
 
     while (c->fetched_end < c->left.end && rest.len > 0 && !batch_next(&rest, &v) && batch_crc_ok(&v) &&

@@ -28,7 +28,7 @@ struct local_tier {
     struct timer patience;   /* of a follower, by rule 3 */
     int64_t read_end;        /* of the last catalog that it has read */
     int32_t read_epoch;      /* the leader epoch then; tiering may have been turned off and on since */
-    int64_t uncompared_end;
+    int64_t unverified_end;
     bool wants_retention, is_held_back, has_lost_patience;
     /* A follower has been empty below the tier's end, or its leader has offloaded its next record. */
     bool skips_to_end;
@@ -106,7 +106,7 @@ static bool lacks_past(const struct partition *p, const struct image_tier *tier)
 static bool is_flawed(const struct partition *p, const struct image_tier *tier)
 {
     return lacks_past(p, tier) ||
-           (log_start(p->log) < p->local_tier->uncompared_end && log_start(p->log) < tier->end) ||
+           (log_start(p->log) < p->local_tier->unverified_end && log_start(p->log) < tier->end) ||
            (ranges_next(log_damage(p->log), 0).first < tier->end &&
             partition_repair_state(p) != REPAIR_RUNNING);
 }
@@ -532,10 +532,10 @@ bool local_tier_awaits_epoch(const struct partition *p, int32_t epoch)
            epoch < partition_tier(p)->last_epoch;
 }
 
-void local_tier_note_uncompared(struct partition *p, int64_t end)
+void local_tier_note_unverified(struct partition *p, int64_t end)
 {
-    if (find_or_add(p) && end > p->local_tier->uncompared_end)
-        p->local_tier->uncompared_end = end;
+    if (find_or_add(p) && end > p->local_tier->unverified_end)
+        p->local_tier->unverified_end = end;
 }
 
 /* ---- start and stop ---- */

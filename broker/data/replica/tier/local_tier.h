@@ -47,4 +47,4 @@ bool local_tier_may_repair(const struct partition *p);                  /* its f
 bool local_tier_awaits_epoch(const struct partition *p, int32_t epoch); /* only the catalog has its end */
 /* True if the batch must wait for a missing past, which may know its producer. */
 bool local_tier_may_hide_duplicate(const struct partition *p, struct slice batch);
-void local_tier_note_uncompared(struct partition *p, int64_t end);
+void local_tier_note_unverified(struct partition *p, int64_t end);

@@ -54,7 +54,7 @@ static struct partition *find_led_partition(const struct upload *u)
 
 static uint32_t count_log_changes(const struct partition *p)
 {
-    return log_rewrites(p->log) + partition_refutations(p);
+    return log_rewrites(p->log) + partition_corrections(p);
 }
 
 static int64_t elapsed_ms(const struct upload *u)

@@ -182,7 +182,8 @@ static enum err choose_start_offset(struct share_partition *sp, struct partition
     struct offset_reset reset = sp->key.group->settings.reset;
     struct log_at at = {.offset = reset.to == RESET_TO_EARLIEST ? partition_start(p) : -1};
 
-    if (partition_withholds_start(p) || (at.offset < 0 && !replication_hw_known(partition_replication(p))))
+    if (partition_start_is_unconfirmed(p) ||
+        (at.offset < 0 && !replication_hw_known(partition_replication(p))))
         return E_OK;
     if (reset.to == RESET_BY_DURATION) {
         int64_t since = io_wall_ms(sp->all->owner->node->io) - reset.ago_ms;
@@ -207,7 +208,7 @@ static int64_t readable_end(const struct share_partition *sp, const struct parti
     int64_t end = sp->key.group->settings.reads_committed ? partition_last_stable(p) : partition_hw(p);
 
     if (sp->phase != SHARE_ACTIVE || partition_awaits_first_flush(p) ||
-        (f->start < partition_start(p) && partition_withholds_start(p)))
+        (f->start < partition_start(p) && partition_start_is_unconfirmed(p)))
         return 0;
     return f->end < end && f->ranges.n > FEW_RANGES &&
                    !shares_may_grow(sp->all, sp->user, false, sp->key.group->id)
@@ -282,8 +283,6 @@ void share_partition_acquire(struct share_partition *sp, struct share_ticket *t,
     read.partition = p;
     read.up_to = readable_end(sp, p);
     err = share_read(&read);
-    if (err == E_CORRUPT_MESSAGE)
-        partition_hurry_comparison(p, READER_CONSUMER);
     if (err == E_PENDING)
         begin_job(sp);
     if (t->records.pieces.n > 0) {

@@ -1,5 +1,6 @@
 #include "tests/unit/broker/support/three_nodes_world.h"
 #include "base/trace.h"
+#include "metadata/features.h"
 #include "proto/schema/CreateTopics.h"
 #include "proto/schema/DeleteTopics.h"
 #include "quorum/formatted.h"
@@ -323,4 +324,25 @@ void three_nodes_delete_topic(struct three_nodes *w, int i, int topic)
     if (out->responses.v[0].error_code !=
         3) /* 3, UNKNOWN_TOPIC_OR_PARTITION: the deletion committed before the retry */
         CHECK_EQ(out->responses.v[0].error_code, 0);
+}
+
+static void hide_weir_feature(void *node, uint64_t conn, int from, int to, uint16_t port, bool dialler,
+                              struct slice bytes)
+{
+    char *feature = dialler && from == *(int *)node
+                        ? memmem(bytes.p, bytes.len, FEATURE_WEIR, strlen(FEATURE_WEIR))
+                        : NULL;
+
+    if (feature)
+        feature[0] = 'x';
+}
+
+void three_nodes_start_as_kafka(struct three_nodes *w, int i)
+{
+    int node = i + 1;
+
+    sim_tap_set(w->sim, hide_weir_feature, &node);
+    weir_node_start(w->v[i]);
+    three_nodes_run(w, 20000);
+    sim_tap_set(w->sim, NULL, NULL);
 }

@@ -38,6 +38,8 @@ void three_nodes_dial(struct three_nodes *w);
 void three_nodes_run(struct three_nodes *w, int64_t ms);
 /* Shuts node i down, and waits until it has ended. */
 void three_nodes_stop(struct three_nodes *w, int i);
+/* The node registers without the feature weir.version. So at its next start, it believes that Kafka has run in its place. */
+void three_nodes_start_as_kafka(struct three_nodes *w, int i);
 /* How often node i has logged that event. */
 int64_t three_nodes_log_count(const struct three_nodes *w, int i, enum trace_id id);
 /* The index of the quorum's leader; -1: there is none. */

@@ -393,16 +393,6 @@ TEST(log_elections, partitions_store_their_epochs_together)
     three_nodes_drop(&w);
 }
 
-static void register_as_kafka(void *arg, uint64_t conn, int from, int to, uint16_t port, bool dialler,
-                              struct slice bytes)
-{
-    char *feature =
-        dialler && from == 1 ? memmem(bytes.p, bytes.len, FEATURE_WEIR, strlen(FEATURE_WEIR)) : NULL;
-
-    if (feature)
-        feature[0] = 'x';
-}
-
 /* After Kafka has run in its place, a replica reports no stored epoch until it follows a leader, also after another restart. */
 TEST(log_elections, kafka_makes_the_stored_epoch_unknown)
 {
@@ -411,10 +401,7 @@ TEST(log_elections, kafka_makes_the_stored_epoch_unknown)
     start(&w);
     three_nodes_stop(&w, 0);
     three_nodes_run(&w, SETTLE_MS);
-    sim_tap_set(w.sim, register_as_kafka, NULL);
-    weir_node_start(w.v[0]);
-    three_nodes_run(&w, SETTLE_MS);
-    sim_tap_set(w.sim, NULL, NULL);
+    three_nodes_start_as_kafka(&w, 0);
     weir_node_crash(w.v[1], SIM_PROCESS);
     for (int i = 0; i < 2; i++) {
         weir_node_crash(w.v[0], SIM_POWER);

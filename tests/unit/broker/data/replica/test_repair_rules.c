@@ -9,7 +9,7 @@ static struct replica_facts facts_of_bits(int32_t id, unsigned bits)
     return (struct replica_facts){.id = id,
                                   .has_answered = true,
                                   .agrees = bits & 1,
-                                  .is_verified = bits & 2,
+                                  .doubt = bits & 2 ? DOUBT_NONE : DOUBT_NO_MANIFEST,
                                   .is_damaged = bits & 4,
                                   .may_be_compacted = bits & 8,
                                   .has_offset = true,
@@ -26,9 +26,9 @@ static void check_order(const struct repair_case *c, const struct repair_order *
         return;
     CHECK(c->own.agrees && source->agrees);
     if (o->method == REPAIR_FILL)
-        CHECK(!c->own.is_verified && !is_compacted);
+        CHECK(!replica_is_verified(&c->own) && !is_compacted);
     else
-        CHECK(source->is_verified && source->start <= o->offsets.first);
+        CHECK(replica_is_verified(source) && source->start <= o->offsets.first);
     if (is_compacted)
         CHECK(!source->is_damaged && source->end == 50 && o->offsets.first == 10 && o->offsets.end == 50);
 }
@@ -49,11 +49,11 @@ TEST(repair_rules, every_attempt_keeps_the_rules)
         int n = 0;
 
         for (; repair_choose(&c, &a, &order, &source); n++) {
-            CHECK(n < 3 && (order.method == REPAIR_MATCH) == (c.own.is_verified && n < 2));
+            CHECK(n < 3 && (order.method == REPAIR_MATCH) == (replica_is_verified(&c.own) && n < 2));
             check_order(&c, &order);
             repair_note_failure(&a, OUTCOME_MISMATCH);
         }
-        CHECK(n >= 2 * c.own.is_verified);
+        CHECK(n >= 2 * replica_is_verified(&c.own));
     }
 }
 
@@ -76,19 +76,20 @@ TEST(repair_rules, an_unverified_log_that_cannot_be_filled_is_copied_to_its_end)
 /* A damaged log deletes only committed records that all other replicas have deleted, and only on the word of verified ones. */
 TEST(repair_rules, damage_is_deleted_only_if_all_others_start_later)
 {
-    struct replica_facts others[] = {{.is_verified = true, .start = 30}, {.is_verified = true, .start = 25}};
-    struct repair_case c = {.others = others, .hw = 40};
+    struct replica_facts others[] = {{.has_answered = true, .start = 30},
+                                     {.has_answered = true, .start = 25}};
+    struct repair_case c = {.own = facts_of_bits(1, 0), .others = others, .hw = 40};
 
     CHECK_EQ(repair_find_deleted_end(&c), 0);
     c.n_others = 2;
     CHECK_EQ(repair_find_deleted_end(&c), 25);
     c.hw = 22;
     CHECK_EQ(repair_find_deleted_end(&c), 22);
-    c.own.is_verified = true;
+    c.own.doubt = DOUBT_NONE;
     CHECK_EQ(repair_find_deleted_end(&c), 0);
     others[0].agrees = others[1].agrees = true;
     CHECK_EQ(repair_find_deleted_end(&c), 22);
-    others[1].is_verified = false;
+    others[1].doubt = DOUBT_NO_MANIFEST;
     CHECK_EQ(repair_find_deleted_end(&c), 0);
 }
 
@@ -146,7 +147,7 @@ TEST(repair_rules, uncommitted_damage_makes_no_repair_impossible)
 TEST(repair_rules, giving_way_goes_before_a_hole)
 {
     struct replica_facts other = {.id = 2, .has_answered = true, .agrees = true, .end = 10};
-    const struct repair_case c = {.own = {.id = 1, .agrees = true, .is_verified = true, .end = 30},
+    const struct repair_case c = {.own = {.id = 1, .agrees = true, .has_answered = true, .end = 30},
                                   .recovered_tail = {10, 30},
                                   .others = &other,
                                   .n_others = 1,
@@ -196,8 +197,8 @@ TEST(repair_rules, a_short_follower_does_not_hide_a_longer_source)
     CHECK(order.needs_known_epoch);
 }
 
-/* Kafka compacts differently, so nothing of it matches the manifest. Only a log that knows of its own bad disk copies it. */
-TEST(repair_rules, only_a_verified_log_is_replaced_from_a_kafka_replica)
+/* Kafka compacts differently, so nothing of it matches the manifest. A damaged log copies all of it. */
+TEST(repair_rules, a_compacted_log_is_replaced_from_a_kafka_replica)
 {
     struct replica_facts kafka = facts_of_bits(2, 9);
     struct repair_case c = {
@@ -208,8 +209,8 @@ TEST(repair_rules, only_a_verified_log_is_replaced_from_a_kafka_replica)
     kafka.end = INT64_MAX;
     CHECK(repair_choose(&c, &(struct repair_attempts){.n_matches = 1}, &order, &source));
     CHECK_EQ(order.method, REPAIR_COPY);
-    c.own.is_verified = false;
-    CHECK(!repair_choose(&c, &(struct repair_attempts){0}, &order, &source));
+    c.own.doubt = DOUBT_FROM_KAFKA;
+    CHECK(repair_choose(&c, &(struct repair_attempts){0}, &order, &source));
 }
 
 /* Kafka may have copied the bad disk, and a replica that is down may have the right batches. */

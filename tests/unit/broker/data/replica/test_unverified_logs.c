@@ -1,4 +1,4 @@
-/* Tests how logs without a manifest are verified, on whole nodes. */
+/* Tests how logs without a manifest are believed or copied, on whole nodes. */
 #include "base/compression/codec.h"
 #include "proto/bigend.h"
 #include "proto/schema/Fetch.h"
@@ -79,6 +79,11 @@ static bool is_verified(struct three_nodes *w, int i)
     return out->unverified_replicas == 0;
 }
 
+static bool has_copied_records(struct three_nodes *w, int i)
+{
+    return three_nodes_log_count(w, i, TR_damage_repaired) + three_nodes_log_count(w, i, TR_log_copied) > 0;
+}
+
 static void check_whole_and_verified(struct three_nodes *w, int i, int64_t size, bool has_copied)
 {
     const struct ScrubResponse *out = three_nodes_request(w, i, wire_in(&w->requests[i], API_Scrub));
@@ -89,19 +94,28 @@ static void check_whole_and_verified(struct three_nodes *w, int i, int64_t size,
         CHECK_EQ(out->findings.v[k].outcome, SCRUB_REPAIRED);
     sim_files(w->sim, i + 1, FOLDER, add_segment_size, &sum);
     CHECK_EQ(sum, size);
-    CHECK_EQ(three_nodes_log_count(w, i, TR_damage_repaired) > 0, has_copied);
+    CHECK_EQ(has_copied_records(w, i), has_copied);
 }
 
 static const struct {
     const char *policy, *lost;
-} losses[] = {{"delete", NULL},
-              {"compact", NULL},
-              {"delete", FOLDER "/00000000000000000000."},
-              {"compact", FOLDER "/00000000000000000000."},
-              {"delete", FOLDER "/00000000000000000002."},
-              {"compact", FOLDER "/00000000000000000002."}};
+    bool needs_manifests; /* of the other replicas: without them, the loss looks like compaction */
+} losses[] = {{"delete", NULL, false},
+              {"compact", NULL, false},
+              {"delete", FOLDER "/00000000000000000000.", false},
+              {"compact", FOLDER "/00000000000000000000.", false},
+              {"delete", FOLDER "/00000000000000000002.", false},
+              {"compact", FOLDER "/00000000000000000002.", true}};
 
-/* After an upgrade no replica has a manifest. All become verified, and only one that has lost a segment copies anything. */
+static void start_node(struct three_nodes *w, int i, bool keeps_manifest)
+{
+    if (keeps_manifest)
+        weir_node_start(w->v[i]);
+    else
+        start_unverified(w, i);
+}
+
+/* The manifests are gone. All replicas become verified, and only one that has lost a segment copies anything. */
 TEST_LONG_EACH(unverified_logs, only_a_replica_that_has_lost_files_copies, losses)
 {
     for (int bad = 0; bad < 2; bad++) {
@@ -112,7 +126,9 @@ TEST_LONG_EACH(unverified_logs, only_a_replica_that_has_lost_files_copies, losse
         size = SEGMENTS * three_nodes_replica_size(&w, 0, 0);
         if (row->lost)
             three_nodes_remove_files(&w, bad, row->lost);
-        start_without_manifests(&w);
+        for (int i = 0; i < N; i++)
+            start_node(&w, i, row->needs_manifests && i != bad);
+        settle(&w);
         for (int i = 0; i < N; i++)
             check_whole_and_verified(&w, i, size, row->lost && i == bad);
         three_nodes_drop(&w);
@@ -132,7 +148,7 @@ TEST(unverified_logs, a_gap_before_the_start_of_the_others_is_found)
             three_nodes_remove_files(&w, i, FOLDER "/00000000000000000000.");
     }
     start_without_manifests(&w);
-    CHECK_EQ(three_nodes_log_count(&w, 0, TR_log_differs), 1);
+    CHECK_EQ(three_nodes_log_count(&w, 0, TR_log_has_hole), 1);
     for (int i = 0; i < N; i++)
         CHECK(is_verified(&w, i));
     three_nodes_drop(&w);
@@ -158,7 +174,7 @@ TEST(unverified_logs, damaged_replicas_repair_each_other)
     three_nodes_drop(&w);
 }
 
-/* A replica without its leader epochs can't see that a batch has a wrong one. The comparison finds that. */
+/* A replica without its leader epochs can't see that a batch has a wrong one. The leader's segment replaces it. */
 TEST(unverified_logs, a_wrong_epoch_is_replaced)
 {
     const char *path = FOLDER "/00000000000000000000.log";
@@ -189,7 +205,7 @@ TEST_LONG_EACH(unverified_logs, two_replicas_need_no_third, losses)
         if (row->lost)
             three_nodes_remove_files(&w, bad, row->lost);
         for (int i = 0; i < 2; i++)
-            start_unverified(&w, i);
+            start_node(&w, i, row->needs_manifests && i != bad);
         three_nodes_run(&w, 3 * WAIT_MS);
         settle(&w);
         for (int i = 0; i < 2; i++)
@@ -216,26 +232,31 @@ TEST(unverified_logs, a_gap_within_a_segment_is_filled)
     three_nodes_drop(&w);
 }
 
-/* The leader has lost offsets 1 and 2 of a compacted log. One follower ends before them, and gets offset 1, which only the other has. */
-TEST(unverified_logs, a_follower_does_not_copy_a_refuted_gap)
+/* The leader is the longest, but has lost its manifest and offset 1 of a compacted log. One follower has that offset, and the other is empty.
+ * The empty one doesn't copy the gap, even while the first is cut off. */
+TEST(unverified_logs, a_follower_does_not_copy_a_gap_that_a_better_log_fills)
 {
     struct three_nodes w;
     int64_t batch_size;
 
     write_and_stop(&w, "compact");
     batch_size = three_nodes_replica_size(&w, 0, 0);
-    for (int i = 0; i < N; i++) {
-        three_nodes_remove_files(&w, i, FOLDER "/00000000000000000002.");
-        if (i != 1)
-            three_nodes_remove_files(&w, i, FOLDER "/00000000000000000001.");
-        if (i != 0) {
-            three_nodes_remove_files(&w, i, FOLDER "/00000000000000000003.");
-            three_nodes_remove_files(&w, i, "offset-checkpoint");
-        }
+    remove_segment(&w, 0, 1);
+    remove_segment(&w, 1, SEGMENTS - 1);
+    three_nodes_remove_files(&w, 2, FOLDER "/");
+    for (int i = 1; i < N; i++) { /* so their logs count as new, and need no manifest */
+        three_nodes_remove_files(&w, i, "-checkpoint");
+        three_nodes_remove_files(&w, i, ".kafka_cleanshutdown");
     }
-    start_without_manifests(&w);
+    sim_partition_port(w.sim, 2, N, WEIR_NODE_PORT);
     for (int i = 0; i < N; i++)
-        check_whole_and_verified(&w, i, (SEGMENTS - 1) * batch_size, i == 0);
+        start_unverified(&w, i);
+    three_nodes_run(&w, WAIT_MS / 2);
+    sim_partition_port(w.sim, 2, 0, 0);
+    three_nodes_run(&w, WAIT_MS);
+    settle(&w);
+    for (int i = 0; i < N; i++)
+        check_whole_and_verified(&w, i, SEGMENTS * batch_size, i == 0);
     three_nodes_drop(&w);
 }
 
@@ -266,8 +287,8 @@ static int64_t stored_bytes(struct three_nodes *w, int i)
     return sum;
 }
 
-/* The only other replica stays down. After the timeout the log is compacted, but it stays unverified. */
-TEST(unverified_logs, the_timeout_permits_only_compaction)
+/* The only other replica stays down. After the timeout the log is believed, and compacted. */
+TEST(unverified_logs, a_log_is_believed_after_the_timeout)
 {
     struct three_nodes w;
 
@@ -279,10 +300,9 @@ TEST(unverified_logs, the_timeout_permits_only_compaction)
     CHECK_EQ(stored_bytes(&w, 0), stored_bytes(&w, 1));
     three_nodes_run(&w, 4 * WAIT_MS);
     CHECK(stored_bytes(&w, 0) < stored_bytes(&w, 1));
-    CHECK(!is_verified(&w, 0));
+    CHECK(is_verified(&w, 0));
     weir_node_start(w.v[1]);
     settle(&w);
-    CHECK(is_verified(&w, 0));
     three_nodes_drop(&w);
 }
 
@@ -335,8 +355,8 @@ TEST(unverified_logs, nobody_takes_a_start_that_is_not_confirmed)
     three_nodes_drop(&w);
 }
 
-/* Retention has gone further on the leader than on its follower. The throttle draws the proof of that out, but consumers go on. */
-TEST(unverified_logs, a_slow_vote_on_the_start_stalls_no_consumer)
+/* Retention has gone further on the leader than on its follower. The expired records aren't copied back. */
+TEST(unverified_logs, retention_explains_a_later_start)
 {
     const char *const settings[] = {"log.repair.io.max.bytes.per.second=1",
                                     "log.retention.check.interval.ms=86400000"};
@@ -359,7 +379,7 @@ TEST(unverified_logs, a_slow_vote_on_the_start_stalls_no_consumer)
     three_nodes_remove_files(&w, 0, FOLDER "/00000000000000000002.");
     three_nodes_remove_files(&w, 0, "log-start-offset-checkpoint");
     start_without_manifests(&w);
-    CHECK(!is_verified(&w, 0));
+    CHECK(is_verified(&w, 0));
     CHECK_EQ(list_earliest(&w)->offset, SEGMENTS - 1);
     three_nodes_drop(&w);
 }
@@ -453,10 +473,7 @@ TEST_EACH(unverified_logs, a_diverged_follower_supplies_what_precedes_a_shared_b
         remove_segment(&w, 1, offset);
     for (int offset = 1; offset < 6; offset++)
         remove_segment(&w, 2, offset);
-    if (row->keeps_manifest)
-        weir_node_start(w.v[0]);
-    else
-        start_unverified(&w, 0);
+    start_node(&w, 0, row->keeps_manifest);
     for (int i = 1; i < N; i++) {
         three_nodes_remove_files(&w, i, "-checkpoint");
         start_unverified(&w, i);
@@ -524,30 +541,25 @@ static uint32_t write_one_segment(struct three_nodes *w, const char *policy, int
 
 static const struct {
     const char *policy;
-    int n_unverified;
-} misdirected_batches[] = {{"delete", 1}, {"delete", N}, {"compact", 1}, {"compact", N}};
+} policies[] = {{"delete"}, {"compact"}};
 
-/* A valid batch of another log is replaced, also in the middle of a segment. It reaches no other replica. */
-TEST_EACH(unverified_logs, a_misdirected_batch_is_replaced, misdirected_batches)
+/* Nothing of a log without a manifest is believed while a verified one can be had, not even a valid batch. */
+TEST_EACH(unverified_logs, a_segment_that_differs_is_replaced, policies)
 {
     struct three_nodes w;
     const uint32_t crc = write_one_segment(&w, row->policy, 3);
 
-    for (int i = 0; i < row->n_unverified; i++)
-        weir_node_stop(w.v[i]);
-    for (int i = 0; i < row->n_unverified; i++)
-        CHECK(sim_run(w.sim, weir_node_over, w.v[i], 3 * WAIT_MS * NS_PER_MS));
+    three_nodes_stop(&w, 0);
     replace_batch(&w, 0, 1);
-    for (int i = 0; i < row->n_unverified; i++)
-        start_unverified(&w, i);
+    start_unverified(&w, 0);
     settle(&w);
     for (int i = 0; i < N; i++)
         CHECK(is_verified(&w, i) && segment_crc(&w, i) == crc);
     three_nodes_drop(&w);
 }
 
-/* The scan believes the disk even about a batch that was appended after the start. So that one is compared too. */
-TEST(unverified_logs, what_arrives_before_the_scan_is_compared)
+/* The scan believes the disk even about a batch that was appended after the start. So that batch is copied again too. */
+TEST(unverified_logs, what_arrives_before_the_scan_is_doubted)
 {
     struct three_nodes w;
     struct uuid topic;
@@ -563,7 +575,7 @@ TEST(unverified_logs, what_arrives_before_the_scan_is_compared)
     three_nodes_run(&w, WAIT_MS / 4);
     replace_batch(&w, 2, 2);
     three_nodes_run(&w, 10 * WAIT_MS);
-    CHECK_EQ(three_nodes_log_count(&w, 2, TR_log_differs), 1);
+    CHECK_EQ(three_nodes_log_count(&w, 2, TR_log_copied), 1);
     CHECK_EQ(segment_crc(&w, 2), segment_crc(&w, 0));
     three_nodes_drop(&w);
 }
@@ -639,7 +651,7 @@ static void produce_record(struct three_nodes *w, struct uuid topic, const char 
     three_nodes_run(w, WAIT_MS);
 }
 
-/* The other replicas have removed a key and its tombstone. A replica that still has the key is replaced only if it has lost the tombstone. */
+/* The other replicas have removed a key and its tombstone. A replica that still has the key is replaced, because it may have lost the tombstone. */
 TEST(unverified_logs, a_deleted_key_does_not_return)
 {
     for (int is_lost = 0; is_lost < 2; is_lost++) {
@@ -663,13 +675,13 @@ TEST(unverified_logs, a_deleted_key_does_not_return)
         start_unverified(&w, 2);
         settle(&w);
         CHECK(is_verified(&w, 2));
-        CHECK_EQ(three_nodes_log_count(&w, 2, TR_damage_repaired), is_lost);
+        CHECK_EQ(three_nodes_log_count(&w, 2, TR_log_copied), 1);
         three_nodes_drop(&w);
     }
 }
 
-/* Kafka notes how far it has compacted only at the end of a pass. What it leaves if it is stopped before that is no damage. */
-TEST(unverified_logs, an_interrupted_compaction_is_no_damage)
+/* Kafka has compacted further than the others, and hasn't noted that. Its log is believed, and nothing is copied. */
+TEST(unverified_logs, what_kafka_has_written_is_believed)
 {
     struct three_nodes w;
     struct uuid topic;
@@ -682,78 +694,71 @@ TEST(unverified_logs, an_interrupted_compaction_is_no_damage)
     for (int i = 0; i < 3; i++)
         produce_record(&w, topic, "changed", SLICE("v"));
     three_nodes_stop(&w, 2);
+    three_nodes_start_as_kafka(&w, 2);
+    three_nodes_stop(&w, 2);
     CHECK_OK(sim_file_remove(w.sim, 3, SEGMENT(1)));
     three_nodes_remove_files(&w, 2, FOLDER "/00000000000000000001.");
     start_unverified(&w, 2);
     settle(&w);
-    CHECK_EQ(three_nodes_log_count(&w, 2, TR_log_differs), 0);
+    CHECK(!has_copied_records(&w, 2));
     CHECK(is_verified(&w, 2));
     three_nodes_drop(&w);
 }
 
-/* The timeout also ends the wait for a comparison that is slow, or still has to get its turn. */
-TEST(unverified_logs, a_slow_comparison_does_not_hold_compaction_up)
+/* A log that stays unverified, here for its start, is compacted after the timeout. So its disk doesn't fill up. */
+TEST(unverified_logs, the_timeout_permits_compaction)
 {
-    const char *const settings[] = {"log.verification.timeout.ms=20000",
-                                    "log.repair.io.max.bytes.per.second=1"};
     struct three_nodes w;
-    struct uuid topic;
     int64_t size;
 
-    three_nodes_init_with(&w, 1, settings, 2);
-    topic = three_nodes_topic(&w, 1, N, "message.timestamp.type", "LogAppendTime");
-    three_nodes_set(&w, "segment.ms", "1000");
-    for (int i = 0; i < 3 * SEGMENTS; i++) {
-        three_nodes_produce(&w, 0, topic, 0, 10);
-        three_nodes_run(&w, 2000);
-    }
-    three_nodes_stop(&w, 2);
-    size = stored_bytes(&w, 2);
-    three_nodes_set(&w, "cleanup.policy", "compact");
-    three_nodes_run(&w, WAIT_MS);
-    start_unverified(&w, 2);
-    three_nodes_run(&w, 2 * WAIT_MS);
+    write_and_outlive(&w);
+    remove_segment(&w, 0, 0);
+    three_nodes_remove_files(&w, 0, "checkpoint");
+    size = stored_bytes(&w, 0);
+    start_unverified(&w, 0);
     settle(&w);
-    CHECK(!is_verified(&w, 2));
-    CHECK(stored_bytes(&w, 2) < size);
+    three_nodes_set(&w, "cleanup.policy", "compact");
+    three_nodes_run(&w, 5 * WAIT_MS);
+    CHECK(!is_verified(&w, 0) && stored_bytes(&w, 0) < size);
+    weir_node_start(w.v[1]);
+    settle(&w);
     three_nodes_drop(&w);
 }
 
-/* Three compacted replicas each lack another key. All keep their records until the operator has chosen one, whichever that is. */
-TEST(unverified_logs, the_operator_chooses_among_three_versions)
+static void add_set_aside_size(void *sum, const char *path, bool is_dir, int64_t size)
 {
-    for (int chosen = 0; chosen < N; chosen++) {
-        struct three_nodes w;
-        struct uuid topic;
-        int64_t sizes[N], n_disputed = 0;
+    *(int64_t *)sum += strstr(path, "weir-set-aside") ? size : 0;
+}
 
-        three_nodes_init(&w, 1);
-        topic = three_nodes_topic(&w, 1, N, "message.timestamp.type", "LogAppendTime");
-        three_nodes_set(&w, "segment.ms", "1000");
-        three_nodes_set(&w, "min.compaction.lag.ms", "86400000");
-        three_nodes_set(&w, "cleanup.policy", "compact");
-        for (const char *key = "abcde"; *key; key++)
-            produce_record(&w, topic, key, SLICE("v"));
-        stop_all_nodes(&w);
-        for (int i = 0; i < N; i++) {
-            remove_segment(&w, i, i + 1);
-            sizes[i] = stored_bytes(&w, i);
-        }
-        start_without_manifests(&w);
-        for (int i = 0; i < N; i++)
-            n_disputed += three_nodes_log_count(&w, i, TR_log_disputed);
-        CHECK(n_disputed > 0);
-        stop_all_nodes(&w);
-        for (int i = 0; i < N; i++) {
-            CHECK_EQ(stored_bytes(&w, i), sizes[i]);
-            three_nodes_remove_files(&w, i, i == chosen ? FOLDER "/weir-manifest." : FOLDER "/");
-            weir_node_start(w.v[i]);
-        }
-        settle(&w);
-        for (int i = 0; i < N; i++)
-            CHECK(is_verified(&w, i) && stored_bytes(&w, i) == sizes[chosen]);
-        three_nodes_drop(&w);
+/* Three compacted replicas without manifests each lack another key. The leader's log is believed, and the followers set theirs aside. */
+TEST(unverified_logs, a_replaced_log_is_set_aside)
+{
+    struct three_nodes w;
+    struct uuid topic;
+    int64_t sizes[N], n_kept = 0;
+
+    three_nodes_init(&w, 1);
+    topic = three_nodes_topic(&w, 1, N, "message.timestamp.type", "LogAppendTime");
+    three_nodes_set(&w, "segment.ms", "1000");
+    three_nodes_set(&w, "min.compaction.lag.ms", "86400000");
+    three_nodes_set(&w, "cleanup.policy", "compact");
+    for (const char *key = "abcde"; *key; key++)
+        produce_record(&w, topic, key, SLICE("v"));
+    stop_all_nodes(&w);
+    for (int i = 0; i < N; i++) {
+        remove_segment(&w, i, i + 1);
+        sizes[i] = stored_bytes(&w, i);
     }
+    start_without_manifests(&w);
+    for (int i = 0; i < N; i++) {
+        int64_t set_aside = 0;
+
+        sim_files(w.sim, i + 1, "/data/0", add_set_aside_size, &set_aside);
+        CHECK(is_verified(&w, i) && stored_bytes(&w, i) == stored_bytes(&w, 0));
+        n_kept += set_aside == sizes[i];
+    }
+    CHECK_EQ(n_kept, N - 1);
+    three_nodes_drop(&w);
 }
 
 /* An unverified follower serves no consumer until its leader has found that their logs don't diverge. */

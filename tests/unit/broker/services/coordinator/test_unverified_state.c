@@ -1,4 +1,4 @@
-/* Tests coordinators whose logs have no manifest, as after an upgrade. */
+/* Tests coordinators whose logs have lost their manifests. */
 #include "proto/schema/FindCoordinator.h"
 #include "proto/schema/OffsetCommit.h"
 #include "proto/schema/OffsetFetch.h"
@@ -52,8 +52,11 @@ static int64_t fetch_offset(struct three_nodes *w, int group, int within_ms)
 /* Each group has an offset in a segment of its own. Returns the id of the topic t. */
 static struct uuid commit_offsets(struct three_nodes *w, const char *setting)
 {
-    const char *const settings[] = {"offsets.topic.num.partitions=1", "offsets.topic.replication.factor=3",
-                                    "log.roll.ms=1000", "log.cleaner.min.compaction.lag.ms=86400000",
+    const char *const settings[] = {"offsets.topic.num.partitions=1",
+                                    "offsets.topic.replication.factor=3",
+                                    "offsets.commit.timeout.ms=500",
+                                    "log.roll.ms=1000",
+                                    "log.cleaner.min.compaction.lag.ms=86400000",
                                     setting};
     struct FindCoordinatorRequest *in;
     struct uuid topic;
@@ -80,16 +83,6 @@ static bool are_all_ready(void *arg)
     return w->v[0]->ready && w->v[1]->ready && w->v[2]->ready;
 }
 
-static void stop_and_remove_manifests(struct three_nodes *w)
-{
-    for (int i = 0; i < N; i++)
-        weir_node_stop(w->v[i]);
-    for (int i = 0; i < N; i++) {
-        CHECK(sim_run(w->sim, weir_node_over, w->v[i], WAIT_MS * NS_PER_MS));
-        three_nodes_remove_files(w, i, "weir-manifest");
-    }
-}
-
 static void start_all(struct three_nodes *w)
 {
     for (int i = 0; i < N; i++)
@@ -99,13 +92,6 @@ static void start_all(struct three_nodes *w)
     three_nodes_run(w, 10 * POLL_MS);
 }
 
-static void upgrade_with_lost_segment(struct three_nodes *w, int bad)
-{
-    stop_and_remove_manifests(w);
-    CHECK_OK(sim_file_remove(w->sim, bad + 1, FOLDER "/00000000000000000002.log"));
-    start_all(w);
-}
-
 static const struct image_partition *offsets_partition(const struct three_nodes *w, int i)
 {
     const struct image *image = control_image(weir_node_control(w->v[i]));
@@ -113,40 +99,34 @@ static const struct image_partition *offsets_partition(const struct three_nodes 
     return image_partition(image_topic_by_name(image, SLICE("__consumer_offsets")), 0);
 }
 
-/* Whichever replica has lost a segment, no coordinator answers without its offsets. */
-TEST(unverified_state, a_coordinator_waits_for_the_comparison)
-{
-    for (int bad = 0; bad < N; bad++) {
-        struct three_nodes w;
-
-        commit_offsets(&w, "log.scrub.io.max.bytes.per.second=100");
-        upgrade_with_lost_segment(&w, bad);
-        CHECK_EQ(fetch_offset(&w, LOST, WAIT_MS), OFFSET);
-        three_nodes_drop(&w);
-    }
-}
-
-/* Leaves a leader that is alone in the ISR, has lost a segment, and can't reach the other replicas. Returns its index. */
-static int isolate_leader_with_lost_segment(struct three_nodes *w)
+/* The leader loses its manifest and a segment. It is elected again, because only it has the newest commit. Returns its index. */
+static int restart_with_bad_leader(struct three_nodes *w, struct uuid topic, bool are_brokers_cut)
 {
     const int leader = offsets_partition(w, 0)->leader - 1;
 
-    for (int i = 0; i < N; i++) {
-        if (i == leader)
-            continue;
-        three_nodes_stop(w, i);
-        three_nodes_remove_files(w, i, "weir-manifest");
-        sim_partition_port(w->sim, i + 1, N, WEIR_NODE_PORT);
-        weir_node_start(w->v[i]);
-        CHECK(sim_run(w->sim, are_all_ready, w, WAIT_MS * NS_PER_MS));
-    }
-    three_nodes_stop(w, leader);
+    for (int i = 0; i < N; i++)
+        if (i != leader)
+            weir_node_crash(w->v[i], SIM_PROCESS);
+    CHECK(!commit_offset(w, leader, topic, 0));
+    weir_node_crash(w->v[leader], SIM_PROCESS);
     three_nodes_remove_files(w, leader, "weir-manifest");
     CHECK_OK(sim_file_remove(w->sim, leader + 1, FOLDER "/00000000000000000002.log"));
-    weir_node_start(w->v[leader]);
-    CHECK(sim_run(w->sim, are_all_ready, w, WAIT_MS * NS_PER_MS));
-    three_nodes_dial(w);
+    for (int i = 1; i <= N && are_brokers_cut; i++)
+        sim_partition_port(w->sim, i, N, WEIR_NODE_PORT);
+    start_all(w);
     return leader;
+}
+
+/* No coordinator responds without the lost offsets, and none waits for a slow scan: a verified replica takes over. */
+TEST(unverified_state, a_leader_without_a_manifest_gives_way)
+{
+    struct three_nodes w;
+    const int bad =
+        restart_with_bad_leader(&w, commit_offsets(&w, "log.scrub.io.max.bytes.per.second=1"), false);
+
+    CHECK_EQ(fetch_offset(&w, LOST, WAIT_MS / 10), OFFSET);
+    CHECK(offsets_partition(&w, 0)->leader != bad + 1);
+    three_nodes_drop(&w);
 }
 
 static void connect_brokers(struct three_nodes *w)
@@ -155,14 +135,13 @@ static void connect_brokers(struct three_nodes *w)
         sim_partition_port(w->sim, i, 0, 0);
 }
 
-/* A coordinator loads its state again when its log is refuted, although it stays the leader. */
-TEST(unverified_state, a_refuted_state_is_loaded_again)
+/* A coordinator loads its state again when its log is replaced, although it stays the leader. */
+TEST(unverified_state, a_replaced_state_is_loaded_again)
 {
     struct three_nodes w;
     int32_t leader, epoch;
 
-    commit_offsets(&w, "min.insync.replicas=1");
-    leader = isolate_leader_with_lost_segment(&w);
+    leader = restart_with_bad_leader(&w, commit_offsets(&w, "min.insync.replicas=1"), true);
     CHECK_EQ(fetch_offset(&w, LOST, WAIT_MS), -1);
     epoch = offsets_partition(&w, leader)->leader_epoch;
     connect_brokers(&w);
@@ -176,76 +155,21 @@ TEST(unverified_state, a_refuted_state_is_loaded_again)
     three_nodes_drop(&w);
 }
 
-/* If the operator wants that, no coordinator answers without its offsets, even if slow disks of the others draw the comparison out. */
-TEST(unverified_state, a_coordinator_waits_for_a_slow_comparison)
-{
-    for (int bad = 0; bad < N; bad++) {
-        struct three_nodes w;
-
-        commit_offsets(&w, "log.verification.max.wait.ms=3600000");
-        for (int i = 1; i <= N; i++)
-            sim_partition_port(w.sim, i, N, WEIR_NODE_PORT);
-        upgrade_with_lost_segment(&w, bad);
-        for (int i = 1; i <= N; i++) {
-            if (i == bad + 1)
-                continue;
-            sim_cache_drop(w.sim, i, FOLDER);
-            sim_disk_slow(w.sim, i, FOLDER, 4 * NS_PER_S, SIM_FOREVER);
-        }
-        connect_brokers(&w);
-        CHECK_EQ(fetch_offset(&w, LOST, 5 * WAIT_MS), OFFSET);
-        for (int i = 1; i <= N; i++)
-            sim_disk_slow(w.sim, i, NULL, 0, 0);
-        three_nodes_drop(&w);
-    }
-}
-
-/* By default a coordinator waits only for seconds, however long the comparison takes. */
-TEST(unverified_state, a_slow_comparison_stalls_no_coordinator)
-{
-    struct three_nodes w;
-
-    commit_offsets(&w, "log.scrub.io.max.bytes.per.second=1");
-    for (int i = 1; i <= N; i++)
-        sim_partition_port(w.sim, i, N, WEIR_NODE_PORT);
-    stop_and_remove_manifests(&w);
-    start_all(&w);
-    for (int i = 1; i <= N; i++) {
-        sim_cache_drop(w.sim, i, FOLDER);
-        if (i != offsets_partition(&w, 0)->leader)
-            sim_disk_slow(w.sim, i, FOLDER, 4 * NS_PER_S, SIM_FOREVER);
-    }
-    connect_brokers(&w);
-    CHECK_EQ(fetch_offset(&w, LOST, WAIT_MS / 10), OFFSET);
-    for (int i = 1; i <= N; i++)
-        sim_disk_slow(w.sim, i, NULL, 0, 0);
-    three_nodes_drop(&w);
-}
-
 /* A coordinator that can reach no other replica serves what it has. When it reaches them, it drops that state. */
 TEST(unverified_state, a_coordinator_waits_for_no_replica_that_is_down)
 {
-    int n_incomplete = 0;
+    struct three_nodes w;
 
-    for (int bad = 0; bad < N; bad++) {
-        struct three_nodes w;
-
-        commit_offsets(&w, "min.insync.replicas=1");
-        for (int i = 1; i <= N; i++)
-            sim_partition_port(w.sim, i, N, WEIR_NODE_PORT);
-        upgrade_with_lost_segment(&w, bad);
-        CHECK_EQ(fetch_offset(&w, 0, WAIT_MS), OFFSET);
-        n_incomplete += fetch_offset(&w, LOST, WAIT_MS) < 0;
-        connect_brokers(&w);
-        three_nodes_run(&w, WAIT_MS);
-        CHECK_EQ(fetch_offset(&w, LOST, WAIT_MS), OFFSET);
-        three_nodes_drop(&w);
-    }
-    CHECK(n_incomplete > 0);
+    restart_with_bad_leader(&w, commit_offsets(&w, "min.insync.replicas=1"), true);
+    CHECK_EQ(fetch_offset(&w, LOST, WAIT_MS), -1);
+    connect_brokers(&w);
+    three_nodes_run(&w, WAIT_MS);
+    CHECK_EQ(fetch_offset(&w, LOST, WAIT_MS), OFFSET);
+    three_nodes_drop(&w);
 }
 
-/* A comparison for which nobody waits reads no more than log.repair.io.max.bytes.per.second. */
-TEST(unverified_state, a_followers_comparison_obeys_the_throttle)
+/* The copy of an unverified log writes no more than log.repair.io.max.bytes.per.second. */
+TEST(unverified_state, a_copy_obeys_the_throttle)
 {
     struct three_nodes w;
 
@@ -255,8 +179,8 @@ TEST(unverified_state, a_followers_comparison_obeys_the_throttle)
     three_nodes_remove_files(&w, 0, FOLDER "/00000000000000000002.");
     weir_node_start(w.v[0]);
     three_nodes_run(&w, WAIT_MS / 3);
-    CHECK_EQ(three_nodes_log_count(&w, 0, TR_log_differs), 0);
+    CHECK_EQ(three_nodes_log_count(&w, 0, TR_log_copied), 0);
     three_nodes_run(&w, 2 * WAIT_MS);
-    CHECK_EQ(three_nodes_log_count(&w, 0, TR_log_differs), 1);
+    CHECK_EQ(three_nodes_log_count(&w, 0, TR_log_copied), 1);
     three_nodes_drop(&w);
 }

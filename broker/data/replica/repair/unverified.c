@@ -1,0 +1,290 @@
+#include "base/cover.h"
+#include "broker/data/replica/partitions_internal.h"
+#include "broker/data/replica/repair/repair_round.h"
+#include "broker/data/replica/tier/tier.h"
+#include "log/clean/purges.h"
+#include "log/damage/scrub.h"
+
+enum { PAUSE_MAX_NS = 100 * NS_PER_MS };
+
+static void check_segment(struct repair_round *r, struct partition *p, int64_t offset);
+
+/* Ends the round if it returns NULL. */
+static struct partition *partition_or_end(struct repair_round *r)
+{
+    struct partition *p = round_partition(r);
+
+    if (p && log_damage(p->log)->n == 0 && partition_agrees_with_leader(p))
+        return p;
+    round_postpone(r);
+    return NULL;
+}
+
+static void end_with_progress(struct repair_round *r)
+{
+    r->result.has_progressed = true;
+    round_postpone(r);
+}
+
+/* ---- the copy ---- */
+
+static bool is_copied_whole(const struct repair_round *r)
+{
+    return r->order.accepts_gaps;
+}
+
+static void copy_segment(struct repair_round *r, const struct partition *p, bool differs)
+{
+    COVER(unverified_log_is_copied);
+    r->order.offsets = is_copied_whole(r) ? (struct offset_range){log_start(p->log), log_end(p->log)}
+                                          : r->unverified.segment;
+    r->sets_aside = (differs || is_copied_whole(r)) && log_doubt(p->log) == DOUBT_NO_MANIFEST &&
+                    r->order.offsets.first >= r->options.set_aside_below;
+    round_start_pass(r);
+}
+
+static void on_headers(struct replica_reader *reader);
+
+static void ask_for_headers(struct timer *pause)
+{
+    struct repair_round *r = container_of(pause, struct repair_round, unverified.pause);
+    const struct unverified_round *u = &r->unverified;
+    const int64_t wait_ns = round_charge_throttle(r, 0);
+    struct loop *loop = r->ps->owner->loop;
+
+    if (!partition_or_end(r))
+        return;
+    if (wait_ns >= NS_PER_MS) {
+        timer_set(loop, pause, loop_now(loop) + (wait_ns < PAUSE_MAX_NS ? wait_ns : PAUSE_MAX_NS));
+        return;
+    }
+    replica_reader_send(&r->reader, r->partition,
+                        (struct replica_query){.broker = r->sources[0],
+                                               .offset = u->offset,
+                                               .max_bytes = PIECE_BYTES,
+                                               .holds_compaction = is_copied_whole(r),
+                                               .headers_end = u->segment.end,
+                                               .headers_crc = u->source_crc},
+                        on_headers);
+}
+
+static void on_headers(struct replica_reader *reader)
+{
+    struct repair_round *r = container_of(reader, struct repair_round, reader);
+    struct unverified_round *u = &r->unverified;
+    struct partition *p = partition_or_end(r);
+
+    if (!p)
+        return;
+    if (reader->piece.is_lacking || !round_accept_source(r) || log_rewrites(p->log) != u->rewrites) {
+        round_postpone(r);
+        return;
+    }
+    u->source_crc = reader->headers_crc;
+    u->offset = reader->piece.end;
+    if (u->offset < u->segment.end) {
+        (void)round_charge_throttle(r, PIECE_BYTES);
+        ask_for_headers(&u->pause);
+    } else if (u->source_crc == u->own_crc) {
+        check_segment(r, p, u->segment.end);
+    } else {
+        copy_segment(r, p, true);
+    }
+}
+
+/* The log has the source's batches before `offset`. In a compacted log that counts only if all the later ones are equal too. */
+static void check_segment(struct repair_round *r, struct partition *p, int64_t offset)
+{
+    struct unverified_round *u = &r->unverified;
+    const bool is_complete = offset >= r->repair.own.end;
+
+    if (is_complete || !is_copied_whole(r))
+        r->result.checked_below = offset;
+    if (is_complete || offset < log_start(p->log)) {
+        end_with_progress(r);
+        return;
+    }
+    u->segment = repair_segment_offsets(p->log, offset);
+    u->offset = u->segment.first;
+    u->source_crc = 0;
+    if (log_segment_row(p->log, offset)->base <
+        u->segment.first) { /* the checksum includes deleted records */
+        copy_segment(r, p, false);
+        return;
+    }
+    u->own_crc = log_segment_row(p->log, offset)->headers_crc;
+    ask_for_headers(&u->pause);
+}
+
+static void begin_copy(struct repair_round *r, struct partition *p, int64_t offset)
+{
+    const struct replica_facts *source = r->unverified.step.source;
+
+    r->result.wants_copy = true;
+    if (!r->options.may_copy) {
+        end_with_progress(r);
+        return;
+    }
+    r->order =
+        (struct repair_order){.method = REPAIR_COPY,
+                              .n_sources = 1,
+                              .accepts_gaps = r->repair.own.may_be_compacted || source->may_be_compacted,
+                              .accepts_kafka = true};
+    r->sources[0] = source->id;
+    r->generation = -1;
+    r->unverified.rewrites = log_rewrites(p->log);
+    check_segment(r, p, offset);
+}
+
+/* ---- the other steps ---- */
+
+static enum err mark_missing(struct exclusive_job *job, struct log *log)
+{
+    const struct repair_round *r = container_of(job, struct repair_round, job);
+
+    if (log_start(log) == r->repair.own.start && log_truncations(log) == r->truncations)
+        log_note_hole(log, r->unverified.step.missing);
+    return E_OK;
+}
+
+static void on_marked_missing(struct exclusive_job *job, enum err err)
+{
+    struct repair_round *r = container_of(job, struct repair_round, job);
+
+    if (r->partition)
+        r->partition->n_corrections++;
+    store_offsets_changed(r->ps->store);
+    round_postpone(r);
+}
+
+/* A tiered source may only have offloaded the earlier records. Then the bucket replaces this log's copy of them. */
+static void raise_start(struct repair_round *r, struct partition *p, int64_t start)
+{
+    if (partition_tier(p))
+        local_tier_note_unverified(p, start);
+    else if (start <= p->rep.hw && p->rep.role == ROLE_LEADER)
+        r->result.has_progressed = !partition_delete_local_records(p, start);
+    round_postpone(r);
+}
+
+static void believe_log(struct repair_round *r, struct partition *p)
+{
+    log_set_verified(p->log);
+    store_offsets_changed(r->ps->store); /* the next checkpoint saves it */
+    watchers_wake_followers(p);
+    end_with_progress(r);
+}
+
+/* ---- the decision ---- */
+
+/* Returns the timestamp below which this log's own retention may have deleted batches. */
+static int64_t find_expired_ms(const struct repair_round *r, const struct partition *p)
+{
+    const struct log_config *config = log_settings(p->log);
+
+    if (partition_tier(p) || !config->cleanup_delete)
+        return -1;
+    if (config->retention_bytes >= 0 && log_size(p->log) >= config->retention_bytes)
+        return INT64_MAX;
+    return config->retention_ms >= 0 ? io_wall_ms(r->ps->io) - config->retention_ms : -1;
+}
+
+/* A purge that the log has missed since its copy makes all that was copied doubtful again. */
+static struct unverified_case describe_case(const struct repair_round *r, const struct partition *p)
+{
+    const int64_t missed_below = log_missed_purges_below(p->log), start = log_start(p->log);
+    const int64_t checked_below = r->options.checked_below;
+    int64_t end = r->options.scanned_end > missed_below ? r->options.scanned_end : missed_below;
+
+    end = end < log_end(p->log) ? end : log_end(p->log);
+    return (struct unverified_case){
+        .replicas = &r->repair,
+        .has_timed_out = r->options.has_timed_out,
+        .doubted_end = r->options.scanned_end >= 0 && log_is_scanned(p->log) ? end : -1,
+        .checked_below = checked_below > start && checked_below >= missed_below ? checked_below : start,
+        .gap = r->unverified.search.gap,
+        .final_gap = log_final_gap(p->log),
+        .is_start_unconfirmed = partition_start_is_unconfirmed(p),
+        .starts_within_segment = log_starts_within_segment(p->log),
+        .expired_ms = find_expired_ms(r, p)};
+}
+
+void unverified_on_replicas_asked(struct repair_round *r)
+{
+    struct unverified_step *step = &r->unverified.step;
+    struct partition *p = partition_or_end(r);
+    struct unverified_case c;
+
+    if (!p)
+        return;
+    r->repair.own.doubt = log_doubt(p->log); /* it may have missed a purge meanwhile */
+    c = describe_case(r, p);
+    *step = unverified_decide(&c);
+    r->result.has_asked = true;
+    r->result.better = unverified_find_better_logs(&c);
+    switch (step->action) {
+    case UNVERIFIED_WAIT:
+        r->result.may_be_followed = c.doubted_end >= 0 && !r->repair.awaits_agreement;
+        round_postpone(r);
+        break;
+    case UNVERIFIED_ACCEPT_START:
+        partition_note_deleted(p, r->repair.own.start);
+        end_with_progress(r);
+        break;
+    case UNVERIFIED_ACCEPT_GAPS:
+        log_set_compacted(p->log);
+        end_with_progress(r);
+        break;
+    case UNVERIFIED_MARK_MISSING:
+        COVER(unverified_log_has_a_hole);
+        r->job = (struct exclusive_job){.queue = DIR_OPEN, .work = mark_missing, .done = on_marked_missing};
+        exclusive_job_start(&r->job, p->open);
+        break;
+    case UNVERIFIED_RAISE_START:
+        raise_start(r, p, step->source->start);
+        break;
+    case UNVERIFIED_COPY:
+        begin_copy(r, p, c.checked_below);
+        break;
+    case UNVERIFIED_BELIEVE:
+        believe_log(r, p);
+    }
+}
+
+static void ask_replicas(struct repair_round *r)
+{
+    const struct offset_range gap = r->unverified.search.gap;
+    const int64_t start = log_start(r->partition->log);
+
+    round_ask_replicas(r, gap, !range_is_empty(gap) ? gap.first : start > 0 ? start - 1 : 0);
+}
+
+static void on_gap_searched(struct store_task *t, enum err err)
+{
+    struct repair_round *r = container_of(t, struct repair_round, task);
+
+    r->is_task_running = false;
+    if (err)
+        round_postpone(r);
+    else if (partition_or_end(r))
+        ask_replicas(r);
+}
+
+void unverified_begin_round(struct repair_round *r)
+{
+    struct unverified_round *u = &r->unverified;
+    struct partition *p = partition_or_end(r);
+
+    if (!p)
+        return;
+    *u = (struct unverified_round){.pause.fire = ask_for_headers};
+    list_init(&u->pause.link);
+    if (partition_facts(r->ps, p).may_be_compacted || !log_shows_compaction(p->log)) {
+        ask_replicas(r);
+    } else if (store_task_may_start(p->open)) {
+        gap_search_init(&u->search, p->log, 0);
+        round_start_task(r, (struct store_task){.task = &u->search.task, .done = on_gap_searched});
+    } else {
+        round_postpone(r);
+    }
+}

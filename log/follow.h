@@ -6,6 +6,7 @@
  * Kafka or a faulty node, so no answer fails an assertion.
  *
  * Always: 1. A replica appends, or raises its start, only if the source has found no difference.
+ *            While a truncation waits for disk space, that holds for the part of the log that stays.
  *         2. A truncation removes at least one offset, and none before the start. So each replica converges, whatever it claims.
  *         3. A replica sets aside the records that it removes, unless nobody can miss them. That is so if its whole log lies before the
  *            source's start, or if it is in the ISR and removes nothing below its high watermark. The leader of an ISR has all

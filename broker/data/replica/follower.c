@@ -151,7 +151,7 @@ static struct follower_work plan_truncation(struct partitions *ps, struct partit
         TRACE(ps->io, follower_restarts, log_name(p->log), (long long)step.offset, (long long)log_end(p->log),
               p->rep.leader);
     follower_begin_epoch(p);
-    return (struct follower_work){.kind = WORK_TRUNCATE, .step = step};
+    return (struct follower_work){.kind = WORK_TRUNCATE, .step = step, .start = answer->start};
 }
 
 /* Precedes the append of `batches`. Kafka doesn't say what it has purged, so the follower only warns its own followers. */
@@ -205,17 +205,32 @@ static enum err append_records(struct partitions *ps, struct partition *p,
     return err;
 }
 
-/* Takes over the leader's high watermark and log start, as far as this log reaches. With log.durable it reaches further after a flush,
- * and a fetch session doesn't repeat them. */
-static enum err follow_leader_offsets(struct partitions *ps, struct partition *p)
+/* Takes over a high watermark and a log start, as far as this log reaches. It writes nothing, so it works on a full disk. */
+static enum err follow_offsets(struct partitions *ps, struct partition *p, int64_t hw, int64_t start)
 {
     struct follow_step step;
 
-    if (replication_follow_leader_hw(&p->rep, p->follower.leader_hw))
+    if (replication_follow_leader_hw(&p->rep, hw))
         partition_hw_rose(ps, p); /* consumers may read from a follower */
-    step =
-        decide(ps, p, &(struct follow_answer){.verdict = FOLLOW_MATCHES, .start = p->follower.leader_start});
-    return step.action == FOLLOW_RAISE_START ? log_start_set(p->log, step.offset, p->rep.hw) : E_OK;
+    step = decide(ps, p, &(struct follow_answer){.verdict = FOLLOW_MATCHES, .start = start});
+    return step.action == FOLLOW_RAISE_START ? store_delete_records(ps->store, p->open, step.offset) : E_OK;
+}
+
+/* With log.durable the log reaches further after a flush, and a fetch session doesn't repeat the leader's offsets. */
+static enum err follow_leader_offsets(struct partitions *ps, struct partition *p)
+{
+    return follow_offsets(ps, p, p->follower.leader_hw, p->follower.leader_start);
+}
+
+/* A truncation needs space for the records that it sets aside. The part of the log that stays takes over the leader's start meanwhile, as
+ * it would afterwards. All offsets before a leader's start are committed. */
+static void free_space_for_truncation(struct partitions *ps, struct partition *p,
+                                      const struct follower_work *work)
+{
+    const int64_t start = work->start < work->step.offset ? work->start : work->step.offset;
+
+    if (work->err == E_FULL && work->step.action == FOLLOW_TRUNCATE)
+        (void)!follow_offsets(ps, p, start, start);
 }
 
 /* The logs match, and nothing has to be removed. */
@@ -315,6 +330,9 @@ enum err follower_apply(struct partitions *ps, struct partition *p,
     if (answer.verdict != FOLLOW_MATCHES)
         return E_OFFSET_OUT_OF_RANGE;
     note_agreement(ps, p);
+    /* Freeing space precedes all writes. If the log is lent, the call after the append tries again. */
+    if (step.action != FOLLOW_WAIT)
+        (void)!follow_leader_offsets(ps, p);
     if (must_store_epoch(p, in)) {
         *work = (struct follower_work){.kind = WORK_STORE_EPOCH, .precedes_append = true};
         return E_OK;
@@ -418,8 +436,10 @@ enum err follower_work_end(struct partitions *ps, struct partition *p, const str
             repair_on_report_delivered(p);
         return work->err;
     }
-    if (work->kind == WORK_TRUNCATE && work->err)
+    if (work->kind == WORK_TRUNCATE && work->err) {
+        free_space_for_truncation(ps, p, work);
         return work->err;
+    }
     if ((work->kind == WORK_PREPARE && !partition_is_ready(ps, &p->id, FOR_APPENDING)) ||
         (work->kind == WORK_FLUSH && follower_must_flush(p)))
         return log_directory(p->log)->full ? E_FULL : E_KAFKA_STORAGE_ERROR;

@@ -24,7 +24,7 @@ struct follower_work {
         WORK_ASK_START
     } kind;
     struct follow_step step; /* WORK_TRUNCATE: a truncation or a restart */
-    int64_t start;           /* the result of WORK_ASK_START */
+    int64_t start;           /* the leader's: for WORK_TRUNCATE, and the result of WORK_ASK_START */
     enum err err;            /* of these two, and of WORK_REPORT */
     int32_t pause_ms;        /* WORK_PAUSE: the disk is behind (storage/back_pressure.h) */
     /* The response's records aren't appended yet. After the work, apply the response again or fetch them again. */

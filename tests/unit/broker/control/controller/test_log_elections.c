@@ -399,6 +399,7 @@ TEST(log_elections, kafka_makes_the_stored_epoch_unknown)
     struct three_nodes w;
 
     start(&w);
+    three_nodes_set(&w, "retention.ms", "-1"); /* the log must still start at 0 */
     three_nodes_stop(&w, 0);
     three_nodes_run(&w, SETTLE_MS);
     three_nodes_start_as_kafka(&w, 0);

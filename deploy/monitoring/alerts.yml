@@ -124,7 +124,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No replica has the records at offsets {{ $labels.offsets }} of {{ $labels.topic }}-{{ $labels.partition }}: consumers and new replicas stop there"
-          action: "Unless you can restore the partition's files from a backup, `weir scrub --topic {{ $labels.topic }} --partition {{ $labels.partition }} --skip {{ $labels.offsets }}` gives these records up for good, so that readers pass over them."
+          action: "Unless you can restore the partition's files from a backup, `weir scrub --topic {{ $labels.topic }} --partition {{ $labels.partition }} --skip {{ $labels.offsets }}` gives these records up for good, so that readers pass over them. If the oldest segments were removed by hand, one command does that for all partitions: `weir scrub --accept-missing-starts`."
 
       - alert: WeirRecordsSetAside
         expr: weir_set_aside_committed_bytes > 0

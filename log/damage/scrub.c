@@ -537,3 +537,20 @@ int64_t log_scrub_urgent_offset(const struct log *log)
     s = s ? s : log_segment_at(log, log->end - 1);
     return s ? s->base : log->end;
 }
+
+struct offset_range log_missing_start(const struct log *log)
+{
+    struct offset_range missing = {log_start(log), log_start(log)};
+
+    for (int64_t at = missing.first; !log_is_lent(log) && log_damage(log)->n > 0 && at < log->end;) {
+        const struct segment *s = log_segment_at(log, at);
+
+        if (ranges_contain(log_damage(log), at))
+            at = missing.end = ranges_next(log_damage(log), at).end;
+        else if (s && at >= s->row.end)
+            at = log_segment_end(log, log_segment_number(log, s));
+        else
+            break;
+    }
+    return missing;
+}

@@ -46,3 +46,6 @@ int64_t log_scrub_bytes_left(const struct log *log, int64_t offset); /* from `of
 bool log_is_scanned(const struct log *log); /* no segment is unscanned; false while the log is lent */
 /* Where the scrub that can't wait begins: at the first unscanned segment, or else at the one with the newest records. */
 int64_t log_scrub_urgent_offset(const struct log *log);
+
+/* The damage that precedes the log's first readable batch, with the gaps that compaction has left between those segments. Empty as a rule. */
+struct offset_range log_missing_start(const struct log *log);

@@ -3,7 +3,7 @@ import os
 import re
 
 import pytest
-from confluent_kafka import TopicPartition
+from confluent_kafka import OFFSET_BEGINNING, TopicPartition
 
 from harness import clients
 from harness.certificates import Authority
@@ -19,18 +19,19 @@ pytestmark = pytest.mark.asan
 
 RECORDS, DAMAGED = 24, 4  # the first segment has the first ten
 SKIP = f"scrub --topic t --partition 0 --skip {DAMAGED}-{DAMAGED}"
+ACCEPT = "scrub --accept-missing-starts"
 
 
 def value(offset):
     return f"record {offset:03} ".encode().ljust(100000, b".")
 
 
-def fill_topic(brokers, replicas):
+def fill_topic(brokers, replicas, policy="delete"):
     """Makes the partition t-0, with three segments and a batch for each record."""
-    clients.create_topic(brokers, "t", assignment=[replicas], config={"segment.bytes": 1 << 20})
+    clients.create_topic(brokers, "t", assignment=[replicas], config={"segment.bytes": 1 << 20, "cleanup.policy": policy})
     producer = clients.producer(brokers, {"acks": "all"})
     for offset in range(RECORDS):
-        producer.produce("t", value(offset))
+        producer.produce("t", value(offset), str(offset))
         assert producer.flush(LIMIT) == 0
 
 
@@ -50,7 +51,7 @@ def finding(broker, outcome):
 
 def consume(brokers, n):
     consumer = clients.consumer(brokers)
-    consumer.assign([TopicPartition("t", 0, 0)])
+    consumer.assign([TopicPartition("t", 0, OFFSET_BEGINNING)])
     messages = consumer.consume(n, LIMIT)
     consumer.close()
     return [message.error() or message.value() for message in messages]
@@ -125,6 +126,72 @@ def test_the_command_that_status_prints_works_as_printed(cluster):
     assert cluster.json("scrub", code=1)["findings"] == [finding(broker, "lost") for broker in (1, 2, 3)]
     weir(*re.search(r"`weir (scrub .*)`", on_terminal(cluster, "status", columns=60, code=2))[1].split(), "--yes")
     assert consume(cluster, RECORDS - 1) == [value(offset) for offset in range(RECORDS) if offset != DAMAGED]
+
+
+def remove_segments(node, *bases):
+    for path in [path for base in bases for path in directory_of(node).glob(f"{base:020}.*")]:
+        path.unlink()
+
+
+def start_without_segments(node, *bases, policy="delete"):
+    fill_topic(node.start(), [1], policy)
+    node.stop()
+    remove_segments(node, *bases)
+    return node.start()
+
+
+@pytest.mark.parametrize("policy", ["delete", "compact"])
+def test_the_command_that_status_names_accepts_a_missing_start(tmp_path, policy):
+    node = start_without_segments(Node(tmp_path, ["log.cleaner.enable=false"]), 0, 10, policy=policy)
+    assert "t-0: no replica has offsets 0-19" in node.weir(ACCEPT, "--dry-run").stdout
+    assert "add --yes" in node.weir(ACCEPT, code=1).stderr
+    command = re.search(rf"`weir ({ACCEPT}.*?)`", node.weir("status", code=2).stdout)[1]
+    assert "t-0: gave up offsets 0-19" in weir(*command.split(), "--yes").stdout
+    assert consume(node, 4) == [value(offset) for offset in range(20, RECORDS)]
+    assert "no replica has" not in node.weir("status", code=None).stdout
+
+
+def test_damage_in_the_middle_is_no_missing_start(tmp_path):
+    node = start_without_segments(Node(tmp_path), 10)
+    assert node.json(ACCEPT, "--yes") == {"givenUp": [], "incomplete": []}
+    assert "offsets 10-19 of t-0" in node.weir("status", code=2).stdout
+
+
+def test_a_start_that_a_replica_has_or_may_have_is_kept(cluster):
+    """Broker 1 lacks two segments. Broker 2 lacks only the first, and is down at first."""
+    fill_topic(cluster, [1, 2])
+    cluster.node(2).stop()
+    remove_segments(cluster.node(2), 0)
+    remove_segments(cluster.node(1), 0, 10)
+    assert "offsets 0-19: damaged" in cluster.weir("scrub --broker 1 --timeout 0", code=1).stdout
+    assert "broker 2 may have the records" in cluster.weir(ACCEPT, "--yes", code=1).stdout
+    cluster.node(2).start()
+    given_up = until("the start is accepted", lambda: cluster.json(ACCEPT, "--yes", code=None)["givenUp"])
+    assert given_up == [{"topic": "t", "partition": 0, "firstOffset": 0, "lastOffset": 9}]
+    assert consume(cluster, RECORDS - 10) == [value(offset) for offset in range(10, RECORDS)]
+
+
+def test_a_start_ends_where_a_damaged_replica_has_records(cluster):
+    """Broker 1 lacks offsets 0-19. Broker 2 has most of 10-19, but can't repair that segment for broker 1."""
+    fill_topic(cluster, [1, 2])
+    cluster.stop()
+    remove_segments(cluster.node(1), 0, 10)
+    batch = read_replica(directory_of(cluster.node(2)))[15]
+    with batch.path.open("r+b") as segment:
+        flip_bit(segment, batch.at + 1000)
+    remove_segments(cluster.node(2), 0)
+    cluster.start()
+    given_up = until("the start is accepted", lambda: cluster.json(ACCEPT, "--yes", code=None)["givenUp"])
+    assert given_up == [{"topic": "t", "partition": 0, "firstOffset": 0, "lastOffset": 9}]
+
+
+def test_accepting_a_start_needs_delete_on_the_topic(tmp_path):
+    node = start_without_segments(Node(tmp_path, ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                                                  "allow.everyone.if.no.acl.found=true"]), 0)
+    node.weir("acls --add --allow-principal User:ANONYMOUS --topic t --operation Describe")
+    assert node.json(ACCEPT, "--yes", code=1)["givenUp"] == []
+    node.weir("acls --add --allow-principal User:ANONYMOUS --topic t --operation Delete")
+    assert "gave up offsets 0-9" in node.weir(ACCEPT, "--yes").stdout
 
 
 @pytest.mark.root

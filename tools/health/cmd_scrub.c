@@ -7,6 +7,7 @@
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/client/view_reader.h"
+#include "tools/health/missing_starts.h"
 #include <stdlib.h>
 
 /* clang-format off */
@@ -15,7 +16,8 @@ const struct flag flags_scrub[] = {
     {"partition", 0, FLAG_NUMBER, "N", NULL, NULL, "scrub only this partition of the topic"},
     {"broker", 0, FLAG_NUMBER, "ID", NULL, NULL, "scrub only the replicas on this broker"},
     {"skip", 0, FLAG_TEXT, "FIRST-LAST", NULL, NULL, "instead of scrubbing, give up the damaged records of the partition at these offsets, so that consumers and new replicas pass over them"},
-    {"timeout", 0, FLAG_NUMBER, "SECONDS", "60", NULL, "how long to wait for repairs, or for --skip"},
+    {"accept-missing-starts", 0, FLAG_BOOL, NULL, NULL, NULL, "instead of scrubbing, give up the oldest offsets of all partitions as far as no replica has them, as after old segments were removed by hand"},
+    {"timeout", 0, FLAG_NUMBER, "SECONDS", "60", NULL, "how long to wait for repairs, or for records to be given up"},
     FLAG_DRY_RUN,
     FLAG_YES,
     FLAGS_CLIENT,
@@ -60,6 +62,7 @@ struct totals {
 static bool read_selection(struct tool *t, struct ScrubRequest *in)
 {
     const char *topic = flag_text(&t->flags, "topic"), *skip = flag_text(&t->flags, "skip");
+    bool accepts_starts = flag_given(&t->flags, "accept-missing-starts");
     bool has_partition = flag_given(&t->flags, "partition");
     int64_t partition = has_partition ? flag_number(&t->flags, "partition") : -1;
     int64_t timeout = flag_number(&t->flags, "timeout");
@@ -72,8 +75,10 @@ static bool read_selection(struct tool *t, struct ScrubRequest *in)
         tool_usage(t, "--partition needs the number of a partition, and --topic");
     else if (timeout < 0 || timeout > TIMEOUT_MAX_SECONDS)
         tool_usage(t, "--timeout must be between 0 and %d seconds", TIMEOUT_MAX_SECONDS);
-    else if (!skip && flag_given(&t->flags, "dry-run"))
-        tool_usage(t, "--dry-run is only for --skip");
+    else if (!skip && !accepts_starts && flag_given(&t->flags, "dry-run"))
+        tool_usage(t, "--dry-run is only for --skip and --accept-missing-starts");
+    else if (accepts_starts && (skip || flag_given(&t->flags, "broker")))
+        tool_usage(t, "--accept-missing-starts takes neither --skip nor --broker: it concerns all replicas");
     else if (skip && (!has_partition || flag_given(&t->flags, "broker")))
         tool_usage(t, "--skip needs --topic and --partition, and no --broker: it concerns all replicas");
     else if (skip &&
@@ -466,6 +471,8 @@ void cmd_scrub(struct tool *t)
         return;
     if (flag_given(&t->flags, "skip"))
         skip_and_wait(&run);
+    else if (flag_given(&t->flags, "accept-missing-starts"))
+        missing_starts_accept(t, run.selection.topic, run.selection.partition);
     else
         scrub_and_wait(&run);
 }

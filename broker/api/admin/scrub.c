@@ -75,11 +75,24 @@ static void add_scrub_result(struct shard *shard, const struct stored_summary *s
         add_finding(shard, s, SCRUB_UNREADABLE, none);
 }
 
-static void visit_partition(struct shard *shard, const struct stored_summary *s)
+/* A missing start is one finding, however many gaps it has. So a tool sees where the readable records begin. */
+static void add_damage(struct shard *shard, const struct stored_summary *s, struct offset_range missing_start)
 {
     static const enum scrub_outcome outcomes[] = {[REPAIR_RUNNING] = SCRUB_REPAIRING,
                                                   [REPAIR_WAITING] = SCRUB_REPAIR_WAITS,
                                                   [REPAIR_IMPOSSIBLE] = SCRUB_LOST};
+    struct heap *heap = shard->owner->node->heap;
+    struct ranges damage = {0};
+
+    ranges_add_all(&damage, heap, partition_damage(s->user));
+    if (!range_is_empty(missing_start))
+        ranges_add(&damage, heap, missing_start);
+    add_ranges(shard, s, outcomes[partition_repair_state(s->user)], &damage);
+    vector_drop(heap, &damage);
+}
+
+static void visit_partition(struct shard *shard, const struct stored_summary *s)
+{
     const struct ScrubRequest *in = shard->scatter->request->in;
     struct loop_status *status = shard->state;
     struct scrub_status state;
@@ -92,7 +105,7 @@ static void visit_partition(struct shard *shard, const struct stored_summary *s)
     status->unverified +=
         s->user && !partition_is_verified(s->user) && partition_repair_state(s->user) == REPAIR_NONE;
     if (s->user)
-        add_ranges(shard, s, outcomes[partition_repair_state(s->user)], partition_damage(s->user));
+        add_damage(shard, s, state.missing_start);
     if (state.result)
         add_scrub_result(shard, s, state.result);
 }

@@ -517,10 +517,11 @@ struct scrub_status store_scrub_status(const struct store *st, struct slice topi
     const struct stored_partition *s = store_find(st, topic, index);
     bool pending = !list_empty(&s->to_scrub[SCRUB_REQUESTS]);
 
-    return (struct scrub_status){.pending = pending,
-                                 .bytes_left =
-                                     pending ? bytes_left(&st->scrubber->queues[SCRUB_REQUESTS], s) : 0,
-                                 .result = map_get(&st->scrubber->results, s->name)};
+    return (struct scrub_status){
+        .pending = pending,
+        .bytes_left = pending ? bytes_left(&st->scrubber->queues[SCRUB_REQUESTS], s) : 0,
+        .missing_start = s->open ? log_missing_start(s->open->log) : (struct offset_range){0},
+        .result = map_get(&st->scrubber->results, s->name)};
 }
 
 struct scrub_numbers store_scrub_numbers(const struct store *st)

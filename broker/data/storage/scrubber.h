@@ -45,6 +45,7 @@ struct scrub_result {
 struct scrub_status {
     bool pending;
     int64_t bytes_left;
+    struct offset_range missing_start; /* log_missing_start() */
     const struct scrub_result *result; /* NULL: nothing was found. Valid until the callback returns */
 };
 struct scrub_status store_scrub_status(const struct store *st, struct slice topic, int32_t index);

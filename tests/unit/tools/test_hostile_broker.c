@@ -227,6 +227,7 @@ static const struct {
     {"accounts --user u" BROKER},
     {"accounts --user u --remove-idle --yes" BROKER},
     {"scrub" BROKER},
+    {"scrub --accept-missing-starts --yes" BROKER},
     {"scrub --topic t --partition 0 --skip 0-5 --yes" BROKER},
     {"drain 1 --dry-run" BROKER},
     {"drain 1 --cancel --yes" BROKER},

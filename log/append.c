@@ -225,6 +225,9 @@ enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
         err = snapshot_write(&log->producers, log->env->io, path);
         heap_free(log->env->heap, path);
     }
+    /* Deleted records need neither an index nor a snapshot, and only this roll lets retention free their space. */
+    if (err == E_FULL && log->dir_exists && old && log->start == log->end && log_past_state(log) == PAST_NONE)
+        err = E_OK;
     fresh = segment_new(log, base, "");
     if (!err)
         err = segment_create_log(fresh);

@@ -10,7 +10,7 @@
  * 4. A manifest with the new start is on disk before the segment leaves the log (manifest.h, 6).
  *
  * A log with a past syncs the snapshot at its new start before that start moves.
- * The active segment is chosen only when the others are gone, because a full disk may refuse the roll that it needs.
+ * The active segment is chosen only when the others are gone, because a full disk may refuse even the empty file that its roll needs.
  * A segment's age and size are those of its row. Only an unscanned one is dated by its batches. */
 #include "log/retention.h"
 #include "log/log_internal.h"
@@ -44,6 +44,16 @@ static bool may_roll_for_upload(const struct log *log)
     return log->segments_n == 1 && log->config->tiered;
 }
 
+/* Whether an active segment goes when all its records are deleted. A small one stays, or each DeleteRecords could cause a roll. */
+static bool is_worth_a_roll(const struct log *log, const struct segment *active)
+{
+    enum { BYTES_MIN = 1 << 20 };
+
+    if (active->base == log->end)
+        return false;
+    return log_end_is_damaged(log) || (!log->is_metadata && (active->size >= BYTES_MIN || log->dir->full));
+}
+
 /* Sets *why if segment i should be deleted once it is the first, and the log has `size` bytes. E_COLD: that depends on timestamps that aren't
  * loaded. */
 static enum err find_deletion_reason(const struct log_retention *r, const struct log *log, uint32_t i,
@@ -54,7 +64,6 @@ static enum err find_deletion_reason(const struct log_retention *r, const struct
     const int64_t bytes = c->tiered ? c->local_retention_bytes : c->retention_bytes;
     const bool is_closed = i + 1 < log->segments_n;
     const struct segment *dating;
-    bool is_closed_or_damaged;
     int64_t largest_ms;
 
     *why = NULL;
@@ -62,8 +71,7 @@ static enum err find_deletion_reason(const struct log_retention *r, const struct
         return E_OK;
     dating = log->segments[find_dating_segment(log, i)];
     largest_ms = dating->unscanned ? dating->max_timestamp : dating->row.max_timestamp;
-    is_closed_or_damaged = is_closed || (log->segments[i]->base < log->end && log_end_is_damaged(log));
-    if (is_closed_or_damaged && log_segment_end(log, i) <= log->start)
+    if (log_segment_end(log, i) <= log->start && (is_closed || is_worth_a_roll(log, log->segments[i])))
         *why = "it lies before the log's start";
     else if (!(c->cleanup_delete || c->tiered) || c->restoring)
         return E_OK;
@@ -185,15 +193,17 @@ static enum err move_start(struct log_task *task, uint32_t n)
 {
     struct log_retention *r = container_of(task, struct log_retention, task);
     struct log *log = task->log;
-    enum err err = n == log->segments_n ? log_roll(log, log->end, log->env->now_ms) : E_OK;
+    enum err err = E_OK;
 
+    r->new_start = log_segment_end(log, n - 1);
+    if (!offloads(log))
+        err = log_start_set(log, r->new_start, log->end);
+    if (!err && n == log->segments_n)
+        err = log_roll(log, log->end, log->env->now_ms);
     if (err)
         return err;
-    r->new_start = log->segments[n]->base;
     if (r->new_start <= log->start)
         return save_start(task);
-    if (!offloads(log))
-        return (err = log_start_set(log, r->new_start, log->end)) ? err : save_start(task);
     log_task_view(task, 0, 1);
     return log_task_continue(task, sync_snapshot, on_snapshot_synced);
 }

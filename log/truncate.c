@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/cover.h"
 #include "base/whole_file.h"
+#include "log/dir/removals.h"
 #include "log/log_internal.h"
 #include "log/recovery/reader.h"
 #include "log/segment/aborted.h"
@@ -371,7 +372,7 @@ static enum err delete_log_directory(struct log *log, int64_t now_ms, bool sync)
     name = log_dir_unique_name(env->io, log->name, "-delete");
     from = log_path(log);
     to = path_join(env->heap, log->dir->path, name);
-    err = path_move(env->io, from, to);
+    err = log_removals_rename_directory(env->io, from, to);
     if (!err && sync)
         err = dir_sync(env->io, log->dir->path);
     log->dir->deletions_unsynced |= !err && !sync;

@@ -3,6 +3,7 @@
 #include "base/text/text.h"
 #include "base/whole_file.h"
 #include "log/dir/checkpoint.h"
+#include "log/dir/removals.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -406,11 +407,12 @@ char *log_dir_unique_name(struct io *io, const char *name, const char *ending)
 }
 
 static enum err rename_with_ending(struct io *io, const char *dir, const char *name, const char *partition,
-                                   const char *ending)
+                                   const char *ending,
+                                   enum err (*move)(struct io *, const char *, const char *))
 {
     char *marked = log_dir_unique_name(io, partition, ending);
     char *from = path_join(io_heap(io), dir, name), *to = path_join(io_heap(io), dir, marked);
-    enum err err = path_move(io, from, to);
+    enum err err = move(io, from, to);
 
     heap_free(io_heap(io), marked);
     heap_free(io_heap(io), from);
@@ -421,12 +423,12 @@ static enum err rename_with_ending(struct io *io, const char *dir, const char *n
 enum err log_dir_mark_deleted_unsynced(struct io *io, const char *dir, const char *name,
                                        const char *partition)
 {
-    return rename_with_ending(io, dir, name, partition, "-delete");
+    return rename_with_ending(io, dir, name, partition, "-delete", log_removals_rename_directory);
 }
 
 enum err log_dir_mark_stray_unsynced(struct io *io, const char *dir, const char *name)
 {
-    return rename_with_ending(io, dir, name, name, "-stray");
+    return rename_with_ending(io, dir, name, name, "-stray", path_move);
 }
 
 enum err log_dir_mark_stray(struct io *io, const char *dir, const char *name)

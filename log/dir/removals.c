@@ -137,3 +137,31 @@ void log_removals_drop(struct heap *heap, struct list *removals)
     list_each_safe (it, removals)
         removal_free(heap, removal_of(it));
 }
+
+/* ---- renaming ---- */
+
+struct deleted_log {
+    struct io *io;
+    const char *path;
+};
+
+/* The other files stay, so that the next start still recognizes the directory after a crash. */
+static void remove_records(void *arg, const char *name, bool is_dir)
+{
+    const struct deleted_log *log = arg;
+    char *path = path_join(io_heap(log->io), log->path, name);
+
+    if (strstr(name, ".log"))
+        (void)!path_remove(log->io, path);
+    heap_free(io_heap(log->io), path);
+}
+
+enum err log_removals_rename_directory(struct io *io, const char *from, const char *to)
+{
+    enum err err = path_move(io, from, to);
+
+    if (err != E_FULL)
+        return err;
+    err = dir_list(io, from, remove_records, &(struct deleted_log){io, from});
+    return err ? err : path_move(io, from, to);
+}

@@ -12,3 +12,7 @@ int64_t log_removals_take_due(struct log_env *env, struct log_dir *dir, int64_t 
 /* Deletes one file, or lists one directory. May block. `due` must not be empty. */
 void log_removals_step(struct io *io, struct list *due);
 void log_removals_drop(struct heap *heap, struct list *removals); /* deletes no file */
+
+/* Gives the directory of a deleted log its -delete name, on any thread that may wait. If a full disk has no room for that name, the
+ * records are removed first. */
+enum err log_removals_rename_directory(struct io *io, const char *from, const char *to);

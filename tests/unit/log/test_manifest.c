@@ -416,7 +416,7 @@ static void expire_all_on_full_disk(struct run *r, struct log_world *w)
     CHECK_EQ(w->log->segments_n, 1);
 }
 
-/* The active segment can't be deleted without space for a new one. That doesn't keep the segments before it. */
+/* The active segment needs a new one in its place. The segments before it don't wait for that. */
 TEST(manifest, retention_frees_space_before_it_rolls)
 {
     run_variants(expire_all_on_full_disk, 1);

@@ -67,6 +67,9 @@ static void add_problems(struct node_report *r, const struct node *node, int64_t
     for (int i = 0; i < s->n_offline_replicas; i++)
         out->offline_replicas.v[out->offline_replicas.n++] = arena_copy(&r->arena, s->offline_replicas[i]);
     out->unconfirmed_set_aside = node->set_aside_bytes > node->set_aside_committed_bytes;
+    out->purges_awaiting_backup = node->purges_awaiting_backup;
+    out->purges_awaiting_followers = node->purges_awaiting_followers;
+    out->awaited_follower = node->awaited_follower;
     out->unknown_partitions = node->unknown_partitions;
     out->stray_partitions = node->stray_partitions;
     out->full_log_dirs.v = arena_alloc(&r->arena, (size_t)s->n_dirs * sizeof(struct slice));

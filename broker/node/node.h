@@ -182,4 +182,6 @@ struct node {
     _Atomic int32_t unknown_partitions, stray_partitions;       /* storage/set_aside_files.h */
     atomic_bool copies_for_backup;                              /* services/backup/copy.c */
     atomic_uint reserve_releases; /* log/dir/reserve.h; directories may share a disk */
+    /* storage/cleaner.c: in how many partitions that this broker leads a purge waits, and one of the followers that are waited for. */
+    _Atomic int32_t purges_awaiting_backup, purges_awaiting_followers, awaited_follower;
 };

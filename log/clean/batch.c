@@ -24,9 +24,14 @@ enum err clean_batch_map(struct clean_map *m, struct heap *h, struct codec_cache
     return err == E_EOF ? E_OK : err;
 }
 
-bool clean_may_purge(const struct clean_rules *rules, const struct batch_view *v)
+static bool has_passed_horizon(const struct clean_rules *rules, const struct batch_view *v)
 {
-    return !rules->no_purges && v->attributes & BATCH_DELETE_HORIZON && rules->now_ms >= v->base_timestamp;
+    return v->attributes & BATCH_DELETE_HORIZON && rules->now_ms >= v->base_timestamp;
+}
+
+static bool clean_may_purge(const struct clean_rules *rules, const struct batch_view *v)
+{
+    return !rules->no_purges && has_passed_horizon(rules, v);
 }
 
 /* How many records at these offsets of the batch are outdated. -1: only their keys can tell. */
@@ -182,6 +187,26 @@ static enum err compact_marker(const struct clean_rules *rules, const struct bat
     else
         bytes_add(out, v->p, v->len);
     return E_OK;
+}
+
+/* A batch keeps its delete horizon when its tombstones are gone, so only the records can tell. */
+bool clean_is_purge_due(const struct clean_rules *rules, const struct batch_view *v, bool obsolete)
+{
+    struct record_iter it;
+    struct record r;
+    bool is_due = false;
+
+    if (!has_passed_horizon(rules, v) || v->count == 0)
+        return false;
+    if (v->attributes & BATCH_CONTROL)
+        return obsolete && !must_keep_header(rules, v);
+    if (obsolete)
+        return false;
+    record_iter_open(&it, rules->heap, rules->codecs, v, rules->record_max);
+    while (!is_due && record_next(&it, &r) == E_OK)
+        is_due = r.key.p && !r.value.p && r.offset < rules->map_end && !record_is_outdated(rules, v, &r);
+    record_iter_close(&it);
+    return is_due;
 }
 
 enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v, bool obsolete,

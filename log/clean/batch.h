@@ -41,8 +41,8 @@ struct clean_rules {
     bool no_purges;        /* no delete horizon counts as passed */
 };
 
-/* True if the batch's tombstones or its marker may be removed. */
-bool clean_may_purge(const struct clean_rules *rules, const struct batch_view *v);
+/* True if clean_batch() would purge a tombstone or a marker from this batch, unless `no_purges` forbids that. */
+bool clean_is_purge_due(const struct clean_rules *rules, const struct batch_view *v, bool obsolete);
 /* Appends the compacted batch to `out`, and sets *records to the number kept. `obsolete` is from clean_txns_visit(): the batch is aborted
  * data, or a marker that is no longer needed. */
 enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v, bool obsolete,

@@ -15,17 +15,28 @@
 #include "base/check.h"
 #include "log/clean/batch.h"
 #include "log/clean/map.h"
-#include "log/clean/purges.h"
 #include "log/clean/swap.h"
 #include "log/clean/txns.h"
 #include "log/damage/scan.h"
 #include "log/damage/scrub.h"
 #include "log/log_internal.h"
 #include "log/segment/aborted.h"
+#include <sys/param.h>
 
 enum phase { MAP, COPY, SWAP, DONE };
 enum { STEP_BYTES_MIN = 4096 };
 enum { UNSYNCED_BYTES_MAX = 32 << 20 }; /* of the copy, so that a cancellation never waits for a long sync */
+
+/* clean/purges.h */
+struct purges {
+    struct purge_wait (*find_wait)(void *arg); /* NULL: no purge waits */
+    void *arg;
+    struct purge_wait wait;
+    int64_t next_offset;    /* the lowest purge offset that the log can have after another purge */
+    int64_t group_offset;   /* the log's purge offset after the next swap; 0: that swap purges nothing */
+    int64_t awaited_offset; /* the same without the purges whose wait has reached its limit */
+    struct held_purge first_held;
+};
 
 struct clean {
     struct log_task task;
@@ -43,8 +54,8 @@ struct clean {
     uint32_t segment;         /* the view's segment that is being read */
     struct manifest_row seen; /* its scan; size 0: it hasn't begun */
     bool is_map_full;
-    int64_t map_end;      /* the map covers the dirty offsets below this one */
-    int64_t purged_below; /* clean/purges.h */
+    int64_t map_end; /* the map covers the dirty offsets below this one */
+    struct purges purges;
     uint32_t group_first; /* the view's segments that become one */
     uint32_t group_n;
     struct segment *fresh; /* their compacted copy; NULL between groups */
@@ -269,6 +280,7 @@ static enum err begin_group(struct clean *c)
     c->progress.segments_before += c->group_n;
     c->progress.segments_after++;
     c->fresh_synced = 0;
+    c->purges.group_offset = c->purges.awaited_offset = 0;
     return clean_swap_begin(view, view->segments[c->segment]->base, &c->fresh);
 }
 
@@ -282,17 +294,35 @@ static enum err keep_last_aborted_row(struct clean *c, const struct batch_view *
     return a && a->last == marker->last_offset ? aborted_add(c->fresh, a) : E_OK;
 }
 
+/* Rule 1 of clean/purges.h, for a batch whose purge is due. Returns false if the purge has to wait. */
+static bool admit_purge(struct purges *p, const struct batch_view *v, int64_t now_ms)
+{
+    const int64_t offset = MAX(v->last_offset + 1, p->next_offset), horizon_ms = MAX(v->base_timestamp, 0);
+    const bool may_wait = now_ms - horizon_ms < p->wait.max_ms;
+
+    if (may_wait && offset > p->wait.copied_below) {
+        if (p->first_held.awaited_offset == 0)
+            p->first_held = (struct held_purge){offset, horizon_ms};
+        return false;
+    }
+    p->group_offset = offset;
+    if (may_wait)
+        p->awaited_offset = offset;
+    return true;
+}
+
 /* Appends the records that compaction keeps to c->out. */
 static enum err copy_batch(struct clean *c, const struct batch_view *v)
 {
     int32_t kept;
     bool obsolete = clean_txns_visit(&c->txns, v);
-    enum err err = clean_batch(&c->rules, v, obsolete, &c->out, &kept);
+    enum err err;
 
+    c->rules.no_purges =
+        !clean_is_purge_due(&c->rules, v, obsolete) || !admit_purge(&c->purges, v, c->rules.now_ms);
+    err = clean_batch(&c->rules, v, obsolete, &c->out, &kept);
     if (!err && !obsolete && v->attributes & BATCH_CONTROL)
         err = keep_last_aborted_row(c, v);
-    if (!err && kept < v->count && clean_may_purge(&c->rules, v))
-        c->purged_below = v->last_offset + 1;
     if (!err) {
         c->progress.records_read += v->count;
         c->progress.records_kept += kept;
@@ -356,8 +386,11 @@ static enum err on_released(struct log_task *task, enum err err)
 
 static void mark_compacted(struct log_task *task)
 {
+    const int64_t offset = clean_of(task)->purges.group_offset;
+
     log_set_compacted(task->log);
-    log_note_purges(task->log, clean_of(task)->purged_below);
+    if (offset > log_purged_below(task->log))
+        log_note_purges(task->log, offset);
 }
 
 static enum err on_group_swapped(struct log_task *task, enum err err)
@@ -381,12 +414,25 @@ static enum err swap_group(struct clean *c)
     return log_task_swap(&c->task, &c->swap);
 }
 
+/* A new replica's purge offset lies beyond its end, and must stay equal to its leader's. */
+static enum err renew_purge_wait(struct clean *c)
+{
+    struct purges *p = &c->purges;
+
+    p->next_offset = MIN(log_purged_below(c->task.log) + 1, c->task.log->end);
+    if (p->find_wait)
+        p->wait = p->find_wait(p->arg);
+    return c->phase == SWAP && p->awaited_offset > p->wait.copied_below ? E_CANCELED : E_OK;
+}
+
 static enum err choose_next_step(struct log_task *task, enum err err)
 {
     struct clean *c = clean_of(task);
 
     if (!err && log_damage(task->log)->n > 0) /* a repair needs the records that are still there */
         err = E_CORRUPT_MESSAGE;
+    if (!err && !task->canceled)
+        err = renew_purge_wait(c);
     if (err || task->canceled || c->phase == DONE) {
         c->result = err || c->phase == DONE ? err : E_CANCELED;
         return log_task_continue(task, release, on_released);
@@ -458,9 +504,15 @@ void clean_leave_no_empty_batches(struct clean *c)
     c->rules.no_empty_batches = true;
 }
 
-void clean_purge_nothing(struct clean *c)
+void clean_set_purge_wait(struct clean *c, struct purge_wait (*find_wait)(void *arg), void *arg)
 {
-    c->rules.no_purges = true;
+    c->purges.find_wait = find_wait;
+    c->purges.arg = arg;
+}
+
+struct held_purge clean_first_held_purge(const struct clean *c)
+{
+    return c->purges.first_held;
 }
 
 struct log_task *clean_task(struct clean *c)

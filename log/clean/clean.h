@@ -11,6 +11,7 @@
  * Order:  clean_new(), run clean_task() to its end, checkpoint clean_reached_offset(), clean_drop(). */
 #pragma once
 #include "log/clean/choose.h"
+#include "log/clean/purges.h"
 #include "log/task.h"
 
 struct clean;
@@ -41,7 +42,10 @@ void clean_set_limits(struct clean *c, double map_load, int64_t step_bytes);
 /* Where only the header of a batch would stay, a tombstone for its first key stays too. That changes nothing for a reader of the whole log,
  * because the key has a later record or was deleted. Only for a log without transactions, and with a key in each record. */
 void clean_leave_no_empty_batches(struct clean *c);
-void clean_purge_nothing(struct clean *c); /* clean/purges.h */
+/* Lets purges wait (clean/purges.h). `find_wait` runs on the log's loop before each step. The task ends with E_CANCELED if a new copy
+ * needs what the next swap would purge. */
+void clean_set_purge_wait(struct clean *c, struct purge_wait (*find_wait)(void *arg), void *arg);
+struct held_purge clean_first_held_purge(const struct clean *c);
 /* Segments that the task has replaced stay compacted, however it ends.
  * E_NOMEM: a record is too large. E_CORRUPT_MESSAGE: a batch is damaged or invalid. A log with log_damage() is never due.
  * Nor is an unverified one, because compaction would hide that it lacks a segment. */

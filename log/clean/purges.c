@@ -8,10 +8,17 @@ int64_t log_purged_below(const struct log *log)
 
 void log_note_purges(struct log *log, int64_t below)
 {
-    if (below <= log->manifest.purged_below || below > OFFSET_MAX)
-        return;
-    log->manifest.purged_below = below;
-    log->manifest.dirty = true;
+    const int64_t own = log_purged_below(log) < log->end ? log_purged_below(log) : log->end;
+    const int64_t both = below > own && below <= OFFSET_MAX ? below : own;
+
+    log->manifest.dirty |= both != log->manifest.purged_below;
+    log->manifest.purged_below = both;
+}
+
+bool log_may_miss_purges(const struct log *copy, int64_t source_purged_below)
+{
+    return copy->start < copy->end && copy->end < source_purged_below &&
+           source_purged_below != log_purged_below(copy);
 }
 
 int64_t log_missed_purges_below(const struct log *log)
@@ -36,12 +43,10 @@ void log_note_original(struct log *copy, const struct log *original)
 
 bool log_may_continue_copy(const struct log *copy, const struct log *original)
 {
-    const int64_t purged = log_purged_below(original);
-
     if (log_damage(copy)->n > 0 || !log_is_verified(copy) || copy->start > original->start)
         return false;
     if (copy->start == copy->end)
         return true;
     return log_damage_state(copy)->repairs == log_damage_state(original)->repairs &&
-           (purged <= copy->end || purged == log_purged_below(copy));
+           !log_may_miss_purges(copy, log_purged_below(original));
 }

@@ -5,6 +5,11 @@ api BackupCut key=28687 versions=0 flexible=0+ listeners=broker
 request
     Attempt  int64  0+
     Step     int8   0+
+    # With the survey: how far the bucket has each compacted partition of this leader. Purges wait for that (log/clean/purges.h).
+    Copies   []Copy 0+  tag=0
+        TopicId    uuid   0+
+        Index      int32  0+
+        EndOffset  int64  0+
 
 response
     ErrorCode        int16        0+

@@ -26,6 +26,8 @@ request
             HighWatermark       int64             18+   tag=1 default=9223372036854775807 ignorable
             # weir's own: FetchOffset acknowledges nothing yet (broker/data/replica/followed_epoch.c).
             OwesEpoch           bool              12+   tag=0x7000
+            # weir's own: the follower has the records before this offset on its disk (broker/data/replica/purge_wait.c).
+            SyncedOffset        int64             12+   tag=0x7001 default=-1 ignorable
     ForgottenTopicsData         []ForgottenTopic  7+
         Topic                   string            7-12  ignorable entity=topicName
         TopicId                 uuid              13+   ignorable
@@ -68,6 +70,10 @@ response
             Retired2              bytes?                    12+   tag=0x7002 default=null ignorable
             # weir's own: tombstones or markers may have been purged from Records (log/clean/purges.h).
             MayBePurged           bool                      12+   tag=0x7003 ignorable
+            # weir's own, after SyncedOffset: all replicas and the backup have the records before this offset.
+            CopiedBelow           int64                     12+   tag=0x7004 default=-1 ignorable
+            # weir's own, with CopiedBelow and Records: the leader's purge offset. It replaces MayBePurged, which 0.3.0 needs.
+            PurgedBelow           int64                     12+   tag=0x7005 ignorable
     NodeEndpoints                 []NodeEndpoint            16+   tag=0
         NodeId                    int32                     16+   key entity=brokerId
         Host                      string                    16+

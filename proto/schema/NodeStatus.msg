@@ -97,3 +97,7 @@ response
     FirstRestoringTopic string          0+  tag=27 entity=topicName
     # A BalancerStatus. Brief leaves it out.
     Balancer            bytes           0+  tag=28
+    # In how many partitions that this broker leads a purge waits (log/clean/purges.h), and one of the followers that are waited for.
+    PurgesAwaitingBackup    int32       0+  tag=29
+    PurgesAwaitingFollowers int32       0+  tag=30
+    AwaitedFollower         int32       0+  tag=31 entity=brokerId

@@ -132,6 +132,17 @@ static int64_t max_bytes_to_send(const struct fetch_read *read)
     return may_be_kafka && segment_bytes < read->part->max_bytes ? segment_bytes : read->part->max_bytes;
 }
 
+/* Kafka and weir 0.3.0 don't say what they have synced, so their fetch offset has to do. */
+static void exchange_copied_offsets(const struct fetch_read *read, struct replica *follower)
+{
+    struct fetch_part *part = read->part;
+
+    if (read->is_first)
+        follower->synced = part->synced >= 0 && part->synced < part->offset ? part->synced : part->offset;
+    if (part->synced >= 0)
+        part->copied_below = partition_copied_below(read->partition);
+}
+
 /* The offset counts only when the request arrives. After a wait, the follower may have restarted and lost those records. */
 static enum err follower_read(const struct fetch_read *read)
 {
@@ -155,6 +166,7 @@ static enum err follower_read(const struct fetch_read *read)
                                           part->own_start, acknowledged);
     if (err || !follower)
         return E_NOT_LEADER_OR_FOLLOWER;
+    exchange_copied_offsets(read, follower);
     part->hw = partition_hw(p);
     part->last_stable = partition_last_stable(p);
     part->has_reached_epoch = part->owes_epoch && rep->in_isr && part->offset >= rep->epoch_start;
@@ -173,6 +185,7 @@ static enum err follower_read(const struct fetch_read *read)
     if (err == E_CORRUPT_MESSAGE)
         partition_blocks_follower(read->owner->partitions, p, reader->replica, part->offset);
     if (part->records) {
+        part->records->purged_below = part->synced >= 0 ? partition_purged_below(p) : 0;
         part->records->is_throttled = is_throttled;
         part->records->is_backlog = is_backlog;
         part->records->may_be_purged = reader->runs_weir && part->offset < partition_purged_below(p);

@@ -14,6 +14,7 @@ bool fetch_selects_replicas(const struct serving_loop *owner)
 void fetch_part_init(struct fetch_part *part, struct slice topic, struct uuid topic_id, int32_t index)
 {
     part->topic = topic;
+    part->copied_below = -1;
     part->id = (struct partition_id){.topic_id = topic_id, .index = index};
     list_init(&part->active);
     list_init(&part->in_shard);
@@ -28,6 +29,7 @@ void fetch_part_ask(struct fetch_part *part, const struct FetchRequest_FetchPart
     part->max_bytes = in->partition_max_bytes;
     part->offset = in->fetch_offset;
     part->own_start = in->log_start_offset;
+    part->synced = in->synced_offset;
     part->known_hw = in->high_watermark;
     part->owes_epoch = in->owes_epoch;
 }
@@ -137,6 +139,7 @@ void fetch_part_read(const struct fetch_read *read, enum err err)
     fetch_part_drop_records(part, read->owner->node->heap, read->found);
     part->diverging.epoch = part->nearest = -1;
     part->has_reached_epoch = false;
+    part->copied_below = -1;
     part->is_idle = true;
     part->err = err ? err : check_and_read(read);
     if ((part->err && part->err != E_PENDING) || part->diverging.epoch >= 0 || part->nearest >= 0) {

@@ -12,6 +12,7 @@ struct fetch_records {
     struct held_files *held_in;
     struct aborted_list aborted; /* for read_committed */
     bool may_be_purged;          /* for a follower: log/clean/purges.h */
+    int64_t purged_below;        /* likewise */
     bool is_search;    /* `range` isn't the records yet, but what the log needs in memory to find them */
     bool is_throttled; /* they count against leader.replication.throttled.rate */
     bool is_backlog;   /* they count against balancer.bytes.per.second */
@@ -25,12 +26,14 @@ struct fetch_part {
     int32_t leader_epoch, last_fetched_epoch, max_bytes;
     int64_t offset;
     int64_t own_start; /* where the follower's log starts */
+    int64_t synced;    /* how far the follower's log is on its disk; -1: it doesn't say */
     int64_t known_hw;  /* the high watermark that the follower knows; INT64_MAX: it doesn't say */
     bool owes_epoch;   /* the follower hasn't stored the leader's epoch, and acknowledges nothing yet */
 
     /* What the last read has found. */
     struct fetch_records *records; /* NULL: none */
     int64_t hw, last_stable, log_start;
+    int64_t copied_below;       /* partition_copied_below(); -1: the reader doesn't get it */
     struct epoch_end diverging; /* epoch -1: none */
     int32_t nearest;            /* the replica that the consumer should read from; -1: this one */
     enum err err;

@@ -123,6 +123,7 @@ static void fill_partition(struct response *x, const struct fetch_part *part,
     }
     out->preferred_read_replica = part->nearest;
     out->has_reached_epoch = part->has_reached_epoch;
+    out->copied_below = part->copied_below;
     if (part->diverging.epoch >= 0) {
         out->diverging_epoch.epoch = part->diverging.epoch;
         out->diverging_epoch.end_offset = part->diverging.end;
@@ -149,6 +150,7 @@ static void fill_records(struct response *x, struct fetch_part *part, struct Fet
                                .len = records->len,
                                .observer = x->observes ? fetch_tls_observer(r, part) : NULL};
 
+    out->purged_below = records->purged_below;
     out->records = request_attach_range(r, &range);
     out->may_be_purged = records->may_be_purged;
     if (records->aborted.n > 0)

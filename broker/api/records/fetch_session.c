@@ -8,6 +8,7 @@ struct session_part {
     struct fetch_part part;
     uint64_t rank;         /* its place in the session's order */
     int64_t hw, log_start; /* as the last response had them; -1: the next one has to name the partition */
+    int64_t copied_below;  /* as the last response had it */
     uint8_t key[];         /* partition_key() */
 };
 
@@ -269,9 +270,11 @@ bool fetch_session_must_send(struct fetch_session *session, struct fetch_part *p
         return true;
     p = container_of(part, struct session_part, part);
     changed = part->err || has_records || part->diverging.epoch >= 0 || part->nearest >= 0 ||
-              part->has_reached_epoch || p->hw != part->hw || p->log_start != part->log_start;
+              part->has_reached_epoch || p->hw != part->hw || p->log_start != part->log_start ||
+              p->copied_below != part->copied_below;
     p->hw = part->err ? -1 : part->hw; /* after an error, the next response has the partition again */
     p->log_start = part->log_start;
+    p->copied_below = part->copied_below;
     if (has_records)
         p->rank = session->next_rank++;
     if (part->is_idle)

@@ -21,7 +21,7 @@
 enum { FETCH_SESSION_INITIAL = 0, FETCH_SESSION_FINAL = -1 };
 enum {
     FETCH_CLIENTS_BYTES = 64 << 20,   /* divided among the loops */
-    FETCH_FOLLOWERS_BYTES = 72 << 20, /* on each loop, because one connection may fetch 200,000 partitions */
+    FETCH_FOLLOWERS_BYTES = 77 << 20, /* on each loop, because one connection may fetch 200,000 partitions */
 };
 
 /* The sender of a Fetch request. */

@@ -460,6 +460,7 @@ static void fill_partition(struct fetch_stream *s, struct partition *p,
     out->log_start_offset = follower_start(p);
     out->partition_max_bytes = (int32_t)config_int(s->ps->owner->config, C_replica_fetch_max_bytes);
     out->high_watermark = p->rep.hw;
+    out->synced_offset = log_synced(p->log);
     out->owes_epoch = partition_owes_epoch(p, p->rep.leader_epoch);
     if (log_settings(p->log)->max_message_bytes > s->batch_max)
         s->batch_max = log_settings(p->log)->max_message_bytes;
@@ -756,6 +757,14 @@ void fetchers_update(struct fetchers *f, struct partition *p)
         return;
     backoff_reset(&entry_stream(p)->backoff); /* the leader may be back */
     resume_fetching(p);
+}
+
+void fetchers_report_sync(struct partition *p)
+{
+    struct fetch_stream *s = p->following.stream;
+
+    if (s && s->kind == STREAM_STEADY && !p->following.job && log_settings(p->log)->cleanup_compact)
+        move_to_end(&s->changed, p);
 }
 
 void fetchers_forget(struct partition *p)

@@ -51,6 +51,8 @@ struct following {
 struct fetchers *fetchers_new(struct partitions *ps);
 /* Starts or stops fetching a partition after it was loaded, or its leader or leader epoch has changed. */
 void fetchers_update(struct fetchers *f, struct partition *p);
+/* Lets the next request tell how far a compacted log is synced, even if the partition is idle. */
+void fetchers_report_sync(struct partition *p);
 /* Stops fetching a partition for good. Must be called before the partition is freed. */
 void fetchers_forget(struct partition *p);
 /* Stops sending requests and starting jobs. Returns `call` when the connections have closed. */

@@ -8,7 +8,6 @@
 #include "log/dir/old_format.h"
 #include "log/extents.h"
 #include "log/manifest.h"
-#include "metadata/program.h"
 #include "proto/schema/ListOffsets.h"
 
 void follower_begin_epoch(struct partition *p)
@@ -47,6 +46,11 @@ int64_t follower_start(const struct partition *p)
     const int64_t start = partition_start(p);
 
     return p->follower.leader_start > start && partition_tier(p) ? p->follower.leader_start : start;
+}
+
+int64_t follower_copied_below(const struct partition *p)
+{
+    return p->follower.copied_below;
 }
 
 bool follower_lags(const struct partition *p)
@@ -154,21 +158,37 @@ static struct follower_work plan_truncation(struct partitions *ps, struct partit
     return (struct follower_work){.kind = WORK_TRUNCATE, .step = step, .start = answer->start};
 }
 
-/* Precedes the append of `batches`. Kafka doesn't say what it has purged, so the follower only warns its own followers. */
-static void note_purges(struct partitions *ps, struct partition *p,
-                        const struct FetchResponse_PartitionData *in, struct slice batches)
+/* Where the last gap ends that `batches` would leave in the log below `limit`; 0: they leave none. */
+static int64_t find_gaps_end(const struct log *log, struct slice batches, int64_t limit)
 {
     int64_t gaps_end = 0;
     struct batch_view v;
 
-    if (!log_settings(p->log)->cleanup_compact ||
-        (program_of_node(ps->owner->image, p->rep.leader) == PROGRAM_WEIR && !in->may_be_purged))
-        return;
-    for (int64_t end = log_end(p->log); !batch_next(&batches, &v); end = v.last_offset + 1)
+    for (int64_t end = log_end(log); end < limit && !batch_next(&batches, &v); end = v.last_offset + 1)
         if (batch_shows_gap(&v, end))
             gaps_end = v.last_offset + 1;
+    return gaps_end < limit ? gaps_end : limit;
+}
+
+/* Rules 2 and 3 of log/clean/purges.h, before the append of `batches`. Without the leader's purge offset, any gap may be a purge.
+ * weir 0.3.0 at least says MayBePurged. Kafka says nothing, so its follower only warns its own later followers. */
+static void note_purges(struct partitions *ps, struct partition *p,
+                        const struct FetchResponse_PartitionData *in, struct slice batches)
+{
+    const bool has_purge_offset = in->copied_below >= 0;
+    int64_t gaps_end;
+
+    if (!log_settings(p->log)->cleanup_compact)
+        return;
+    if (has_purge_offset && !log_may_miss_purges(p->log, in->purged_below)) {
+        /* Purges before the log's end have taken nothing from this log. */
+        log_note_purges(p->log, in->purged_below > log_end(p->log) ? in->purged_below : 0);
+        return;
+    }
+    gaps_end = find_gaps_end(p->log, batches, has_purge_offset ? in->purged_below : INT64_MAX);
     log_note_purges(p->log, gaps_end);
-    if (gaps_end <= log_end(p->log) || !in->may_be_purged || log_start(p->log) == log_end(p->log))
+    if (gaps_end <= log_end(p->log) || !(has_purge_offset || in->may_be_purged) ||
+        log_start(p->log) == log_end(p->log))
         return;
     COVER(follower_may_have_missed_a_purge);
     partition_note_deleted(p, partition_confirmed_start(p));
@@ -317,6 +337,7 @@ enum err follower_apply(struct partitions *ps, struct partition *p,
     p->follower.asked_start = -1;
     if (answer.verdict == FOLLOW_MATCHES) {
         p->follower.leader_hw = in->high_watermark;
+        p->follower.copied_below = in->copied_below >= 0 ? in->copied_below : INT64_MAX;
         p->follower.leader_start = answer.start < offset ? answer.start : offset;
     }
     if (step.action == FOLLOW_TRUNCATE || step.action == FOLLOW_RESTART) {

@@ -37,6 +37,8 @@ int32_t follower_last_epoch(const struct partition *p); /* before that offset */
 /* The partition's start, also if the leader has learned of a tier's new start before this broker. */
 int64_t follower_start(const struct partition *p);
 struct follow_replica follower_describe(const struct partitions *ps, const struct partition *p);
+/* What the leader has said of partition_copied_below(). INT64_MAX: it runs Kafka or weir 0.3.0, where no purge waits. */
+int64_t follower_copied_below(const struct partition *p);
 /* False: the last response showed that no committed records are missing. */
 bool follower_lags(const struct partition *p);
 bool follower_agrees_with_leader(const struct partition *p); /* as far as its log reaches */

@@ -29,3 +29,5 @@ enum err partitions_mark(struct partitions *ps, const struct image_topic *topic,
 /* While this is on, no retention, compaction or DeleteRecords begins on this loop. The caller limits the time. */
 void partitions_hold_removals(struct serving_loop *owner, bool is_on);
 void partition_delay_compaction(struct partition *p, int64_t ms);
+/* The backup has the records before `end`, so their purges no longer wait for it (purge_wait.c). */
+void partition_note_backup(struct partition *p, int64_t end);

@@ -89,6 +89,7 @@ void partition_configure(struct partitions *ps, struct partition *p, struct slic
 {
     read_throttle_settings(ps, p, topic);
     store_configure(ps->store, p->open);
+    fetchers_report_sync(p);
 }
 
 static void on_loaded(struct serving_loop *owner, struct open_log *o, const struct partition_id *id)
@@ -467,6 +468,7 @@ static void on_log_replaced(struct partition *p)
 static void on_log_synced(struct serving_loop *owner, struct partition *p)
 {
     partition_advance_hw(owner->partitions, p);
+    fetchers_report_sync(p);
     watchers_wake_all(p);
     repair_check(owner->partitions, p, false);
     local_tier_check(p);
@@ -497,6 +499,7 @@ static void on_dir_failed(struct serving_loop *owner, const struct log_dir *dir)
 static const struct store_ops STORE_OPS = {.loaded = on_loaded,
                                            .closing = on_closing,
                                            .high_watermark = partition_hw,
+                                           .slowest_copy = partition_slowest_copy,
                                            .retention_end = local_tier_retention_end,
                                            .log_replaced = on_log_replaced,
                                            .log_synced = on_log_synced,

@@ -56,9 +56,12 @@ const struct partition_id *partition_id(const struct partition *p);
 int64_t partition_start(const struct partition *p);       /* the first offset that clients can read */
 int64_t partition_local_start(const struct partition *p); /* the first one on this broker's disk */
 int64_t partition_end(const struct partition *p);
-int64_t partition_synced(const struct partition *p);       /* the records before it are on disk */
-int64_t partition_size(const struct partition *p);         /* bytes on this broker's disk */
-int64_t partition_purged_below(const struct partition *p); /* log/clean/purges.h */
+int64_t partition_synced(const struct partition *p); /* the records before it are on disk */
+int64_t partition_size(const struct partition *p);   /* bytes on this broker's disk */
+/* The purge offset that a leader gives its followers and the backup (log/clean/purges.h). */
+int64_t partition_purged_below(const struct partition *p);
+/* This leader, its followers and the backup all have the records before this offset (purge_wait.c). 0 unless the topic is compacted. */
+int64_t partition_copied_below(const struct partition *p);
 const struct log_config *partition_settings(const struct partition *p);
 const struct epochs *partition_leader_epochs(const struct partition *p);
 const struct producers *partition_producers(const struct partition *p);

@@ -82,6 +82,7 @@ struct loop_verification {
 struct partition_follower {
     /* ---- follower.c's own ---- */
     int64_t leader_hw, leader_start; /* from the last good response; -1: unknown */
+    int64_t copied_below;            /* likewise: partition_copied_below(); 0: unknown */
     int64_t asked_start;             /* from ListOffsets, for the next response; -1: none */
     int64_t probed_below;            /* follow_probe_end() */
     bool lags;
@@ -97,6 +98,11 @@ struct partition_move {
     int64_t backlog_end; /* INT64_MAX: not known yet */
     int32_t target;      /* of the balancer's move; -1: there is none */
     bool is_throttled, is_joining;
+};
+
+struct partition_purge_wait {
+    /* ---- purge_wait.c's own ---- */
+    int64_t backup_end;
 };
 
 struct loop_leaderless {
@@ -140,6 +146,7 @@ struct partition {
     struct partition_verification verification;
     struct partition_follower follower;
     struct partition_move move;
+    struct partition_purge_wait purge_wait;
     struct following following;      /* fetcher.c */
     struct damaged_replica *damaged; /* repair.c; NULL as a rule */
     struct local_tier *local_tier;   /* NULL unless it is tiered */
@@ -264,6 +271,9 @@ void verifications_appended(struct partitions *ps, struct partition *p, const st
 /* Call it in a new leader epoch, and when the partition is unloaded. */
 void verifications_end(struct partition *p, enum err err);
 int verifications_count(const struct partitions *ps);
+
+/* purge_wait.c */
+struct slowest_copy partition_slowest_copy(const struct partition *p);
 
 /* ---- move.c ---- */
 void move_init_partition(struct partition *p);

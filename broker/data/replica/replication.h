@@ -44,6 +44,7 @@ struct replica {
     int64_t image_epoch;  /* its broker epoch in the image */
     int64_t broker_epoch; /* broker epoch of its last fetch; -1: no fetch in this leader epoch */
     int64_t end;          /* the first offset that it lacks; -1: not known */
+    int64_t synced;       /* the first offset that isn't on its disk yet; 0: not known */
     int64_t start;        /* the first offset that it has; -1: not known */
     int64_t leader_end;   /* our log end offset at its last fetch */
     int64_t fetched_ms;   /* the time of its last fetch */

@@ -215,6 +215,13 @@ static void on_all_synced(struct msg *call)
 static void sync_next_logs(struct msg *call);
 static void sync_if_changed(struct msg *call);
 
+/* Purges on the other replicas wait for this sync (log/clean/purges.h). */
+static void on_log_synced(struct open_log *o, enum err err)
+{
+    if (!err && o->user && log_settings(o->log)->cleanup_compact)
+        o->store->ops->log_synced(o->store->owner, o->user);
+}
+
 static void on_logs_synced(struct write_job *job, enum err err)
 {
     sync_next_logs(&job->pool.call);
@@ -235,6 +242,7 @@ static void sync_next_logs(struct msg *call)
             write_job_add_sync(&d->sync, o, LOG_SYNC_ALL) && log_has_much_to_sync(o->log))
             break;
     }
+    d->sync.log_synced = on_log_synced;
     if (d->sync.to_sync.n > 0)
         write_job_start(&d->sync, &st->dirs[d->dir], DIR_BACKGROUND, NULL, on_logs_synced);
     else if (o)

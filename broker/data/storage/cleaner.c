@@ -16,6 +16,9 @@ enum {
     THROTTLE_WINDOWS = 3600    /* of a second: the longest pause */
 };
 
+/* A shorter wait of a purge is normal: by default, followers sync and the backup copies once a minute. */
+enum { REPORTED_WAIT_MS = 5 * 60 * 1000 };
+
 /* The offset up to which a partition has been compacted. */
 struct cleaned {
     struct slice name;
@@ -25,6 +28,7 @@ struct cleaned {
     int64_t due_since;    /* loop time: store_compaction_backlog(); 0: it isn't due */
     int64_t due_bytes;    /* at its last look, because a log can't tell at all times */
     bool broken;          /* cleaning failed, which was logged: it isn't tried again before the next start */
+    struct held_purge held_purge; /* by the last compaction */
 };
 
 /* A node's compactions take turns. Only the first serving loop uses this. */
@@ -47,6 +51,8 @@ struct cleaner {
     struct clean *clean;
     int64_t charged; /* bytes of `clean` that the throttle has counted */
     bool advanced;   /* the last turn has compacted something */
+    /* This loop's part of the node's counts. */
+    int32_t purges_awaiting_backup, purges_awaiting_followers;
     /* The first serving loop uses these while it has `turn_call`. */
     struct msg turn_call;
     struct list waiting;
@@ -267,6 +273,54 @@ static int64_t throttle_compaction(struct store_task *t)
     return throttle_wait(throttle, &rate, loop_now(owner->loop));
 }
 
+/* ---- purges that wait (log/clean/purges.h) ---- */
+
+static struct purge_wait find_purge_wait(void *cleaner)
+{
+    const struct cleaner *c = cleaner;
+
+    if (!c->busy || !c->busy->user || c->busy->move)
+        return (struct purge_wait){.copied_below = 0, .max_ms = INT64_MAX};
+    return (struct purge_wait){.copied_below = c->store->ops->slowest_copy(c->busy->user).end,
+                               .max_ms =
+                                   config_int(c->store->owner->config, C_log_cleaner_purge_max_wait_ms)};
+}
+
+static bool has_long_held_purge(const struct cleaner *c, const struct cleaned *row)
+{
+    const int64_t waited_ms = io_wall_ms(c->store->io) - row->held_purge.horizon_ms;
+
+    return row->held_purge.awaited_offset > 0 && waited_ms >= REPORTED_WAIT_MS;
+}
+
+/* For `weir status`. */
+static void count_held_purges(struct cleaner *c)
+{
+    struct node *node = c->store->owner->node;
+    int32_t for_backup = 0, for_followers = 0;
+
+    map_each (struct cleaned, row, &c->rows) {
+        const struct stored_partition *s =
+            has_long_held_purge(c, row) ? map_get(&c->store->partitions, row->name) : NULL;
+
+        if (!s || !s->open || !s->open->user)
+            continue;
+        const struct slowest_copy slowest = c->store->ops->slowest_copy(s->open->user);
+        if (slowest.end >= row->held_purge.awaited_offset) {
+            row->held_purge = (struct held_purge){0};
+        } else if (slowest.is_backup) {
+            for_backup++;
+        } else if (slowest.broker >= 0) {
+            for_followers++;
+            atomic_store(&node->awaited_follower, slowest.broker);
+        }
+    }
+    node->purges_awaiting_backup += for_backup - c->purges_awaiting_backup;
+    node->purges_awaiting_followers += for_followers - c->purges_awaiting_followers;
+    c->purges_awaiting_backup = for_backup;
+    c->purges_awaiting_followers = for_followers;
+}
+
 /* ---- a round ---- */
 
 static void end_round(struct cleaner *c)
@@ -313,6 +367,7 @@ static void on_compacted(struct store_task *t, enum err err)
         struct cleaned *row = find_or_add_row(c, c->busy->stored->name);
 
         row->offset = clean_reached_offset(c->clean);
+        row->held_purge = clean_first_held_purge(c->clean);
         row->due_since = 0;
         store_offsets_changed(c->store);
     }
@@ -349,8 +404,7 @@ static void compact_dirtiest_log(struct msg *call)
     clean_set_limits(c->clean, map_load, step_bytes(c));
     if (may_be_loaded_by_kafka_3(c))
         clean_leave_no_empty_batches(c->clean);
-    if (c->busy->move)
-        clean_purge_nothing(c->clean);
+    clean_set_purge_wait(c->clean, find_purge_wait, c);
     c->charged = 0;
     c->task = (struct store_task){
         .task = clean_task(c->clean), .pause_ns = throttle_compaction, .done = on_compacted};
@@ -361,6 +415,7 @@ static void ask_for_turn(struct cleaner *c)
 {
     struct clean_range range;
 
+    count_held_purges(c);
     if (choose_log_to_clean(c, &range))
         loop_call(c->store->owner->loop, first_loop(c)->loop, &c->turn_call, await_turn,
                   compact_dirtiest_log);

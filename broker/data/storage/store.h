@@ -19,12 +19,20 @@ struct store;
 struct open_log;
 struct partition; /* the user of an open log; the store only passes it back */
 
+/* Of the other replicas and the backup, the one that has copied the least of a log. Only a leader knows which one that is. */
+struct slowest_copy {
+    int64_t end;    /* INT64_MAX: no purge has to wait (log/clean/purges.h) */
+    int32_t broker; /* -1: none, or not known */
+    bool is_backup;
+};
+
 /* Callbacks from the store to the replicas. */
 struct store_ops {
     /* A log is ready for use. The callback sets its user. */
     void (*loaded)(struct serving_loop *owner, struct open_log *o, const struct partition_id *id);
     void (*closing)(struct serving_loop *owner, struct partition *p); /* store_close() takes its log away */
     int64_t (*high_watermark)(const struct partition *p);
+    struct slowest_copy (*slowest_copy)(const struct partition *p);
     int64_t (*retention_end)(struct partition *p); /* retention removes no segment that reaches further */
     void (*log_replaced)(struct partition *p);     /* by its copy in another directory */
     /* The log was synced, scanned, or changed by a job. */

@@ -157,6 +157,24 @@ static void reset_call(struct attempt_leader *l, int16_t api_key, int64_t timeou
                                  .timeout_ms = timeout_ms};
 }
 
+/* Before the survey, the draft has only what is published. A renewal needs the tombstones too. */
+static void list_copies(const struct attempt *a, struct attempt_leader *l, struct BackupCutRequest *in)
+{
+    VECTOR(struct BackupCutRequest_Copy) copies = {0};
+
+    each_entry (e, a) {
+        const struct point_partition *p = &e->series.saved;
+
+        if (e->leader == l->call.to.node && e->is_compacted)
+            *vector_add(&l->arena, &copies) = (struct BackupCutRequest_Copy){
+                .topic_id = p->topic,
+                .index = p->index,
+                .end_offset = e->renewal ? MIN(p->end, e->renewal->saved.end) : p->end};
+    }
+    in->copies.v = copies.v;
+    in->copies.n = copies.n;
+}
+
 static enum attempt_need send_step(struct attempt *a, enum cut_step step,
                                    enum attempt_need (*then)(struct attempt *a))
 {
@@ -165,6 +183,8 @@ static enum attempt_need send_step(struct attempt *a, enum cut_step step,
         struct BackupCutRequest *in = proto_new(&BackupCutRequest_type, &l->arena, 1);
         in->attempt = a->id;
         in->step = step;
+        if (step == CUT_SURVEY)
+            list_copies(a, l, in);
         l->call.in = in;
         l->call.response_more = (size_t)a->draft->entries.n * 2 * sizeof(struct BackupCutResponse_Partition);
     }

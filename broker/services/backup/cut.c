@@ -202,6 +202,18 @@ static void await_commits(struct timer *poll)
     }
 }
 
+static void note_copies(struct serving_loop *owner, const struct BackupCutRequest *in)
+{
+    for (int32_t i = 0; i < in->copies.n; i++) {
+        const struct BackupCutRequest_Copy *copy = &in->copies.v[i];
+        struct partition *p =
+            partition_find_loaded(owner->partitions, &(struct partition_id){copy->topic_id, copy->index});
+
+        if (p)
+            partition_note_backup(p, copy->end_offset);
+    }
+}
+
 static void take_step(struct shard *shard)
 {
     struct cut_shard *s = shard->state;
@@ -213,6 +225,7 @@ static void take_step(struct shard *shard)
     list_init(&s->poll.link);
     switch (in->step) {
     case CUT_SURVEY:
+        note_copies(shard->owner, in);
         if (commits.oldest_id.p &&
             loop_now(shard->owner->loop) - commits.oldest_began_ns > COMMIT_HOLD_MS * NS_PER_MS)
             blame_transaction(s, commits.oldest_id);

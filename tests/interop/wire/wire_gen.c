@@ -83,14 +83,18 @@ static void without_ours(const struct proto_type *t, void *msg)
 
         r->runs_weir = false;
         for (int i = 0; i < r->topics.n; i++)
-            for (int k = 0; k < r->topics.v[i].partitions.n; k++)
+            for (int k = 0; k < r->topics.v[i].partitions.n; k++) {
                 r->topics.v[i].partitions.v[k].owes_epoch = false;
+                r->topics.v[i].partitions.v[k].synced_offset = -1;
+            }
     }
     if (t == &FetchResponse_type) {
         struct FetchResponse *r = msg;
 
         for (int i = 0; i < r->responses.n; i++)
             for (int k = 0; k < r->responses.v[i].partitions.n; k++) {
+                r->responses.v[i].partitions.v[k].copied_below = -1;
+                r->responses.v[i].partitions.v[k].purged_below = 0;
                 r->responses.v[i].partitions.v[k].has_reached_epoch = false;
                 r->responses.v[i].partitions.v[k].retired1 = 0;
                 r->responses.v[i].partitions.v[k].retired2 = SLICE_NULL;

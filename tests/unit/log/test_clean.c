@@ -171,6 +171,68 @@ static struct clean *begin_compaction(struct clean_world *w)
     return clean_new(w->log, &range, MAP_BYTES, w->now_ms);
 }
 
+/* Leaves a log whose next compaction purges tombstones, in one swap. */
+static void let_tombstones_expire(struct clean_world *w)
+{
+    CHECK_OK(clean_world_open(w, w->io));
+    CHECK_OK(clean_world_fill(w, 200, CLEAN_WORLD_KEYS));
+    w->config.segment_bytes = 1 << 20;
+    CHECK_OK(clean_world_clean(w, MAP_BYTES));
+    w->checkpoint = -1;
+    w->now_ms += 100000;
+}
+
+static void purge_below_the_purge_offset(struct loop *loop, void *arg)
+{
+    struct clean_world *w = arg;
+
+    let_tombstones_expire(w);
+    const int64_t before = log_end(w->log);
+    log_note_purges(w->log, before);
+    CHECK_OK(clean_world_fill(w, 5, CLEAN_WORLD_KEYS));
+    for (int i = 0; i < 2; i++) {
+        w->checkpoint = -1;
+        CHECK_OK(clean_world_clean(w, MAP_BYTES));
+        CHECK_EQ(log_purged_below(w->log), before + 1);
+    }
+    CHECK_OK(clean_world_close(w));
+}
+
+/* A purge raises the purge offset even if the tombstone lies below it. A compaction that purges nothing leaves the offset as it is. */
+TEST(clean, each_purge_raises_the_purge_offset)
+{
+    struct clean_world w;
+    in_sim(2, purge_below_the_purge_offset, &w);
+}
+
+static struct purge_wait add_replica_after_a_purge(void *clean)
+{
+    const struct clean_progress *p = clean_progress(clean);
+
+    return (struct purge_wait){.copied_below = p->records_kept < p->records_read ? 0 : INT64_MAX,
+                               .max_ms = INT64_MAX};
+}
+
+static void add_replica_during_compaction(struct loop *loop, void *arg)
+{
+    struct clean_world *w = arg;
+
+    let_tombstones_expire(w);
+    struct clean *c = begin_compaction(w);
+    clean_set_purge_wait(c, add_replica_after_a_purge, c);
+    CHECK_EQ(log_task_run(clean_task(c), w->now_ms), E_CANCELED);
+    CHECK_EQ(log_purged_below(w->log), 0);
+    clean_drop(c);
+    CHECK_OK(clean_world_close(w));
+}
+
+/* A compaction that is under way purges nothing that a new replica needs. */
+TEST(clean, a_new_replica_stops_a_purge_that_is_under_way)
+{
+    struct clean_world w;
+    in_sim(2, add_replica_during_compaction, &w);
+}
+
 static void use_between_steps(struct loop *loop, void *arg)
 {
     struct clean_world *w = arg;

@@ -1,12 +1,49 @@
-/* Tests replicas that are away while compaction purges tombstones and transaction markers, on whole nodes. */
+/* Tests the rules of log/clean/purges.h on whole nodes. Node 0 leads at first, and node 2 is the replica that is away, slow or new. */
 #include "base/compression/codec.h"
+#include "broker/data/replica/log_mark.h"
+#include "broker/data/replica/partitions_internal.h"
+#include "log/clean/purges.h"
 #include "proto/schema/DescribeProducers.h"
+#include "proto/schema/NodeStatus.h"
 #include "proto/schema/Produce.h"
-#include "proto/schema/Scrub.h"
 #include "proto/schema/WriteTxnMarkers.h"
+#include "tests/sim/bucket/s3_server.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
-enum { WAIT_MS = 20000, PRODUCER = 1 };
+#define DELETED_KEY "deleted-key"
+#define NO_WAIT     "log.cleaner.purge.max.wait.ms=0"
+enum { STEP_MS = 2000, WAIT_MS = 20000, REPORTED_MS = 310000, PRODUCER_EXPIRY_MS = 620000, PRODUCER = 1 };
+
+struct world {
+    struct three_nodes nodes;
+    struct uuid topic;
+    bool has_missed_purge; /* node 2 has noted that at some time */
+};
+
+/* NULL: the node is down, or hasn't loaded the partition. */
+static const struct partition *find_replica(const struct world *w, int i)
+{
+    struct weir_node *n = w->nodes.v[i];
+
+    if (!n->io || !weir_node_ready(n))
+        return NULL;
+    return partition_find_loaded(partition_loop(n->node, SLICE("t"), 0)->partitions,
+                                 &(struct partition_id){w->topic, 0});
+}
+
+static bool watch_replica(void *arg)
+{
+    struct world *w = arg;
+    const struct partition *p = find_replica(w, 2);
+
+    w->has_missed_purge |= p && log_missed_purges_below(partition_log(p)) > 0;
+    return false;
+}
+
+static void run(struct world *w, int64_t ms)
+{
+    (void)sim_run(w->nodes.sim, watch_replica, w, ms * NS_PER_MS);
+}
 
 struct sending {
     struct three_nodes *w;
@@ -21,10 +58,10 @@ static void send_produce(struct loop *loop, void *arg)
     CHECK(wire_send(&s->w->wires[0], &s->w->requests[0], VERSION_WITHOUT_COORDINATOR, s->in));
 }
 
-static void produce(struct three_nodes *w, struct uuid topic, const char *key, struct slice value,
-                    bool in_transaction)
+static void produce(struct world *world, const char *key, struct slice value, bool in_transaction)
 {
-    struct ProduceRequest *in = three_nodes_produce_in(w, 0, topic, 0, 1, 1);
+    struct three_nodes *w = &world->nodes;
+    struct ProduceRequest *in = three_nodes_produce_in(w, 0, world->topic, 0, 1, 1);
     const struct ProduceResponse *out;
     struct batch_spec spec;
     struct bytes batch;
@@ -43,7 +80,7 @@ static void produce(struct three_nodes *w, struct uuid topic, const char *key, s
     in->topic_data.v[0].name = SLICE("t");
     in->topic_data.v[0].partition_data.v[0].records = bytes_slice(&batch);
     CHECK(sim_call(w->sim, w->client, LOOP_NET, send_produce, &(struct sending){w, in}));
-    three_nodes_run(w, WAIT_MS);
+    run(world, STEP_MS);
     out = w->requests[0].out;
     CHECK_EQ(out->responses.v[0].partition_responses.v[0].error_code, 0);
     bytes_drop(&batch);
@@ -77,57 +114,253 @@ static void check_no_open_transaction(struct three_nodes *w, int i)
     CHECK_EQ(out->topics.v[0].partitions.v[0].active_producers.n, 0);
 }
 
-static const struct {
-    const char *deleted; /* NULL: a transaction is aborted instead */
-    const char *retention_ms;
-    bool is_copied;
-    enum { STOPS, IS_KILLED } how;
-} absences[] = {{"old", "0", true, STOPS},
-                {"old", "0", true, IS_KILLED},
-                {NULL, "0", true, STOPS},
-                {"unknown", "0", false, STOPS},
-                {"old", "86400000", false, STOPS}};
-
-/* A replica that has missed the end of a key or of a transaction is copied anew, also after all others have restarted.
- * That raises no alarm. */
-TEST_LONG_EACH(missed_purges, only_a_replica_that_differs_is_copied, absences)
+/* Each record gets a segment of its own, and leads to a compaction. `more` ends with NULL. */
+static void begin(struct world *w, int replicas, const char *const *more)
 {
-    const char *const settings[] = {"transaction.partition.verification.enable=false",
-                                    "producer.id.expiration.ms=1000"};
-    const struct ScrubResponse *out;
-    struct three_nodes w;
-    struct uuid topic;
+    const char *settings[16] = {"transaction.partition.verification.enable=false",
+                                "producer.id.expiration.ms=1000", "log.cleaner.backoff.ms=500",
+                                "connections.max.idle.ms=3600000",
+                                "leader.imbalance.check.interval.seconds=2"};
+    int n = 5;
 
-    three_nodes_init_with(&w, 1, settings, 2);
-    topic = three_nodes_topic(&w, 1, N, "message.timestamp.type", "LogAppendTime");
-    three_nodes_set(&w, "segment.ms", "1000");
-    three_nodes_set(&w, "delete.retention.ms", row->retention_ms);
-    three_nodes_set(&w, "min.cleanable.dirty.ratio", "0");
-    three_nodes_set(&w, "cleanup.policy", "compact");
-    produce(&w, topic, "old", SLICE("v"), !row->deleted);
-    if (row->how == IS_KILLED)
-        weir_node_crash(w.v[2], SIM_PROCESS);
-    else
-        three_nodes_stop(&w, 2);
-    produce(&w, topic, "later", SLICE("v"), false);
-    if (row->deleted)
-        produce(&w, topic, row->deleted, SLICE_NULL, false);
-    else
-        abort_transaction(&w);
-    for (int i = 0; i < (row->deleted ? 5 : 35); i++) /* a marker stays until its producer has expired */
-        produce(&w, topic, "later", SLICE("v"), false);
+    while (*more)
+        settings[n++] = *more++;
+    *w = (struct world){0};
+    three_nodes_init_with(&w->nodes, 1, settings, n);
+    w->topic = three_nodes_topic(&w->nodes, 1, replicas, "message.timestamp.type", "LogAppendTime");
+    three_nodes_set(&w->nodes, "segment.ms", "1000");
+    three_nodes_set(&w->nodes, "delete.retention.ms", "0");
+    three_nodes_set(&w->nodes, "min.cleanable.dirty.ratio", "0");
+    three_nodes_set(&w->nodes, "cleanup.policy", "compact");
+}
+#define BEGIN(w, replicas, ...) begin(w, replicas, (const char *const[]){__VA_ARGS__, NULL})
+
+/* Often enough to purge all that needn't wait. */
+static void compact(struct world *w)
+{
+    for (int i = 0; i < 7; i++)
+        produce(w, "later", SLICE("v"), false);
+}
+
+static void delete_key(struct world *w, const char *key)
+{
+    produce(w, key, SLICE_NULL, false);
+    compact(w);
+}
+
+static bool has_purged(const struct world *w, int i)
+{
+    return partition_purged_below(find_replica(w, i)) > 0;
+}
+
+static void start_nodes(struct world *w, int first, int last)
+{
+    for (int i = first; i <= last; i++)
+        weir_node_start(w->nodes.v[i]);
+    run(w, WAIT_MS);
+    CHECK(sim_call(w->nodes.sim, w->nodes.client, LOOP_NET, three_nodes_client_dial, &w->nodes));
+    run(w, STEP_MS);
+}
+
+static void restart_the_others(struct world *w)
+{
     for (int i = 0; i < 2; i++)
-        weir_node_crash(w.v[i], SIM_PROCESS);
+        weir_node_crash(w->nodes.v[i], SIM_PROCESS);
+    start_nodes(w, 0, 1);
+}
+
+static const struct NodeStatusResponse *leader_status(struct world *w)
+{
+    struct NodeStatusRequest *in = wire_in(&w->nodes.requests[0], API_NodeStatus);
+
+    in->node_id = 1;
+    in->brief = true;
+    return three_nodes_request(&w->nodes, 0, in);
+}
+
+struct key_search {
+    struct world *w;
+    bool is_found;
+};
+
+static void search_segment(void *arg, const char *path, bool is_dir, int64_t size)
+{
+    struct key_search *s = arg;
+    char bytes[8192];
+    size_t len;
+
+    if (is_dir || size == 0 || strcmp(path + strlen(path) - 4, ".log") != 0)
+        return;
+    CHECK(size <= (int64_t)sizeof(bytes));
+    CHECK_OK(sim_file_read(s->w->nodes.sim, 3, path, 0, bytes, (size_t)size, &len));
+    s->is_found |= memmem(bytes, len, DELETED_KEY, strlen(DELETED_KEY)) != NULL;
+}
+
+/* On node 2. */
+static bool has_deleted_key(struct world *w)
+{
+    struct key_search s = {w, false};
+
+    sim_files(w->nodes.sim, 3, "/data/0/t-0", search_segment, &s);
+    return s.is_found;
+}
+
+static const struct absence {
+    enum { TOMBSTONE, MARKER } misses;
+    enum { STOPS, IS_KILLED } how;
+} absences[] = {{TOMBSTONE, STOPS}, {TOMBSTONE, IS_KILLED}, {MARKER, STOPS}};
+
+/* Node 2 gets a record, and is away when that record is deleted or aborted. */
+static void stay_away(struct world *w, const struct absence *a)
+{
+    produce(w, DELETED_KEY, SLICE("v"), a->misses == MARKER);
+    CHECK(has_deleted_key(w));
+    if (a->how == IS_KILLED)
+        weir_node_crash(w->nodes.v[2], SIM_PROCESS);
+    else
+        three_nodes_stop(&w->nodes, 2);
+    run(w, STEP_MS);
+    produce(w, "later", SLICE("v"), false);
+    if (a->misses == MARKER) {
+        abort_transaction(&w->nodes);
+        run(w, PRODUCER_EXPIRY_MS); /* a marker stays until then */
+    } else {
+        produce(w, DELETED_KEY, SLICE_NULL, false);
+    }
+    compact(w);
+}
+
+/* Neither a leader nor its follower purges what a third replica lacks, also after a restart. So that replica needs no new copy. */
+TEST_LONG_EACH(missed_purges, purges_wait_for_a_replica_that_is_away, absences)
+{
+    struct world w;
+
+    BEGIN(&w, N, NULL);
+    stay_away(&w, row);
+    restart_the_others(&w);
+    compact(&w);
+    CHECK(!has_purged(&w, 0) && !has_purged(&w, 1));
+    const struct partition *leader = find_replica(&w, 0); /* its compaction goes on */
+    CHECK_EQ(store_compacted_below(leader->all->store, leader->open), partition_end(leader) - 1);
+    start_nodes(&w, 2, 2);
+    compact(&w);
+    CHECK(has_purged(&w, 0) && has_purged(&w, 1));
+    CHECK(!w.has_missed_purge && !has_deleted_key(&w));
+    check_no_open_transaction(&w.nodes, 2);
+    three_nodes_drop(&w.nodes);
+}
+
+/* The wait ends at its limit, although no process has run that long. The replica then copies the log once, and raises no alarm. */
+TEST_LONG_EACH(missed_purges, a_replica_that_is_away_beyond_the_limit_is_copied_anew, absences)
+{
+    struct world w;
+
+    BEGIN(&w, N, "log.cleaner.purge.max.wait.ms=45000");
+    stay_away(&w, row);
+    restart_the_others(&w);
+    restart_the_others(&w);
+    compact(&w);
+    CHECK(has_purged(&w, 0) && has_purged(&w, 1));
+    start_nodes(&w, 2, 2);
+    delete_key(&w, "other");
+    CHECK(w.has_missed_purge && !has_deleted_key(&w) && partition_is_verified(find_replica(&w, 2)));
+    CHECK_EQ(three_nodes_log_count(&w.nodes, 2, TR_damage_repaired), 1);
+    CHECK_EQ(three_nodes_log_count(&w.nodes, 2, TR_log_set_aside_committed), 0);
+    check_no_open_transaction(&w.nodes, 2);
+    three_nodes_drop(&w.nodes);
+}
+
+/* The leader names the replica for which a purge waits, and compacts no log again because of that purge. */
+TEST_LONG(missed_purges, a_held_purge_is_reported_and_costs_no_work)
+{
+    struct world w;
+
+    BEGIN(&w, N, NULL);
+    stay_away(&w, &absences[0]);
+    CHECK_EQ(leader_status(&w)->purges_awaiting_followers, 0);
+    const int32_t compactions = partition_mark(find_replica(&w, 0)).compactions;
+    run(&w, REPORTED_MS);
+    CHECK(compactions > 0);
+    CHECK_EQ(partition_mark(find_replica(&w, 0)).compactions, compactions);
+    CHECK_EQ(leader_status(&w)->purges_awaiting_followers, 1);
+    CHECK_EQ(leader_status(&w)->awaited_follower, 3);
+    start_nodes(&w, 2, 2);
+    CHECK_EQ(leader_status(&w)->purges_awaiting_followers, 0);
+    three_nodes_drop(&w.nodes);
+}
+
+/* A record counts as copied when no power cut can take it. All replicas learn of that, although the partition is idle. */
+TEST_LONG(missed_purges, only_synced_records_count_as_copied)
+{
+    struct world w;
+
+    BEGIN(&w, N, "log.flush.offset.checkpoint.interval.ms=30000");
+    three_nodes_set(&w.nodes, "segment.ms", "3600000");
+    produce(&w, DELETED_KEY, SLICE("v"), false);
+    run(&w, 2 * WAIT_MS);
+    produce(&w, DELETED_KEY, SLICE_NULL, false);
+    CHECK_EQ(partition_hw(find_replica(&w, 0)), 2);
     for (int i = 0; i < N; i++)
-        weir_node_start(w.v[i]);
-    three_nodes_run(&w, 2 * WAIT_MS);
-    CHECK(sim_call(w.sim, w.client, LOOP_NET, three_nodes_client_dial, &w));
-    three_nodes_run(&w, 1000);
-    out = three_nodes_request(&w, 2, wire_in(&w.requests[2], API_Scrub));
-    CHECK_EQ(out->unverified_replicas, 0);
-    CHECK_EQ(three_nodes_log_count(&w, 2, TR_damage_repaired), row->is_copied);
-    CHECK_EQ(three_nodes_log_count(&w, 2, TR_log_set_aside_committed), 0);
-    CHECK_EQ(three_nodes_log_count(&w, 2, TR_log_set_aside) > 0, row->how == IS_KILLED);
-    check_no_open_transaction(&w, 2);
-    three_nodes_drop(&w);
+        CHECK_EQ(partition_slowest_copy(find_replica(&w, i)).end, 1);
+    run(&w, 2 * WAIT_MS);
+    for (int i = 0; i < N; i++)
+        CHECK_EQ(partition_slowest_copy(find_replica(&w, i)).end, 2);
+    three_nodes_drop(&w.nodes);
+}
+
+static const char *const limits[] = {NULL, NO_WAIT};
+
+/* A slow new replica misses nothing by earlier purges, also across a restart. It misses a later purge only if that doesn't wait. */
+TEST_LONG_EACH(missed_purges, a_new_replica_needs_no_earlier_tombstones, limits)
+{
+    static const uint8_t value[300];
+    struct world w;
+
+    BEGIN(&w, 2, "follower.replication.throttled.rate=60", "replica.fetch.max.bytes=100", *row);
+    produce(&w, DELETED_KEY, SLICE("v"), false);
+    for (char key[] = "a"; *key < 'p'; ++*key)
+        produce(&w, key, slice_of(value, sizeof(value)), false);
+    delete_key(&w, "a");
+    delete_key(&w, "o");
+    const int64_t purged_below = partition_purged_below(find_replica(&w, 0));
+    three_nodes_set(&w.nodes, "follower.replication.throttled.replicas", "0:3");
+    CHECK_EQ(three_nodes_reassign(&w.nodes, 0, (struct ids){(int32_t[]){1, 2, 3}, N}), 0);
+    run(&w, STEP_MS);
+    three_nodes_stop(&w.nodes, 2);
+    start_nodes(&w, 2, 2);
+    CHECK(has_deleted_key(&w) && !w.has_missed_purge);
+    delete_key(&w, DELETED_KEY);
+    CHECK(partition_end(find_replica(&w, 2)) < purged_below);
+    three_nodes_set(&w.nodes, "follower.replication.throttled.replicas", "");
+    compact(&w);
+    three_nodes_wait_reassigned(&w.nodes, 0);
+    CHECK_EQ(w.has_missed_purge, *row != NULL);
+    CHECK(!has_deleted_key(&w));
+    three_nodes_drop(&w.nodes);
+}
+
+/* No replica purges a tombstone while the bucket is down, so the backup needs a new base only if the wait has reached its limit. */
+TEST_LONG_EACH(missed_purges, purges_wait_for_the_backup, limits)
+{
+    const bool waits = *row == NULL;
+    struct world w;
+
+    BEGIN(&w, N, S3_SERVER_SETTINGS, "backup.interval.ms=2000", *row);
+    struct s3_server *server = s3_server_new(w.nodes.sim);
+    produce(&w, DELETED_KEY, SLICE("v"), false);
+    run(&w, WAIT_MS);
+    s3_server_outage(server, S3_ALL_NODES, S3_REFUSES);
+    delete_key(&w, DELETED_KEY);
+    compact(&w);
+    run(&w, REPORTED_MS);
+    CHECK(has_purged(&w, 0) != waits && has_purged(&w, 1) != waits);
+    CHECK_EQ(leader_status(&w)->purges_awaiting_backup, waits);
+    s3_server_outage(server, S3_ALL_NODES, S3_UP);
+    run(&w, WAIT_MS);
+    compact(&w);
+    CHECK(has_purged(&w, 0) && has_purged(&w, 1));
+    CHECK_EQ(leader_status(&w)->purges_awaiting_backup, 0);
+    CHECK_EQ(three_nodes_log_count(&w.nodes, 0, TR_backup_new_base), !waits);
+    three_nodes_drop(&w.nodes);
+    s3_server_drop(server);
 }

@@ -370,6 +370,34 @@ static void orphans_check(struct examination *x)
     add_cause(x, FINDING_STRAY_PARTITIONS, &stray, NULL);
 }
 
+static bool is_awaited_by_purges(const struct view *v, int32_t follower)
+{
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
+        if (b->purges_awaiting_followers > 0 && b->awaited_follower == follower)
+            return true;
+    return false;
+}
+
+static void purges_check(struct examination *x)
+{
+    struct subjects s = {0};
+    int64_t n = 0;
+    bool awaits_backup = false;
+
+    for (const struct view_broker *b = x->view->brokers; b < x->view->brokers + x->view->n_brokers; b++) {
+        n += (int64_t)b->purges_awaiting_followers + b->purges_awaiting_backup;
+        awaits_backup |= b->purges_awaiting_backup > 0;
+        if (is_awaited_by_purges(x->view, b->id))
+            SUBJECT_PRINTF(x, &s, "broker %d", b->id);
+    }
+    if (awaits_backup)
+        subject_add(&s, SLICE("the backup"));
+    if (n > 0)
+        add_finding(
+            x, NO_FINDING, FINDING_PURGES_WAIT,
+            (struct values){(int)n, s.n > 0 ? subjects_text(x->arena, &s) : "an unregistered broker", NULL});
+}
+
 /* ---- damage ---- */
 
 static void repairs_check(struct examination *x)
@@ -900,6 +928,7 @@ static void examine(struct examination *x)
     balancer_check(x);
     versions_check(x);
     orphans_check(x);
+    purges_check(x);
     throttles_check(x);
     bucket_check(x);
     backup_check(x);

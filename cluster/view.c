@@ -196,6 +196,9 @@ void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
         v->expected_voters = status->expected_voters;
     b->unknown_partitions = status->unknown_partitions;
     b->stray_partitions = status->stray_partitions;
+    b->purges_awaiting_backup = status->purges_awaiting_backup;
+    b->purges_awaiting_followers = status->purges_awaiting_followers;
+    b->awaited_follower = status->awaited_follower;
     b->limits_reached = status->limits_reached;
     b->state = status->state_memory.v;
     b->bucket = (const void *)arena_copy(a, slice_of(&status->bucket, sizeof(status->bucket))).p;

@@ -53,6 +53,7 @@ struct view_broker {
     const struct NodeStatusResponse_BucketStatus *bucket; /* NULL: it hasn't reported */
     int restoring_topics;                                 /* that have restore.point */
     struct slice first_restoring_topic;
+    int32_t purges_awaiting_backup, purges_awaiting_followers, awaited_follower; /* as in NodeStatus */
     struct view_names full_dirs, hanging_dirs, late_threads;
     struct ids unreachable_leaders;
     bool omits_logs; /* its status has no room for all logs without a leader */

@@ -173,6 +173,15 @@ static void hostile_group_lags(struct world *w)
 {
     *vector_add(&w->arena, &w->view.lagging) = (struct view_lagging_group){SLICE("x; rm -r ~"), 20000};
 }
+static void purges_wait(struct world *w)
+{
+    for (int i = 0; i < 2; i++)
+        view_add_status(&w->arena, &w->view, &w->brokers[i],
+                        &(struct NodeStatusResponse){.purges_awaiting_backup = i,
+                                                     .purges_awaiting_followers = 2,
+                                                     .awaited_follower = 3});
+}
+
 static void report_share_group(struct world *w, int broker, struct NodeStatusResponse_ShareGroup group)
 {
     group.group = SLICE("workers");
@@ -276,6 +285,10 @@ static const struct {
     {records_lost, VERDICT_CRITICAL, "offsets 1470-1499 of t-0",
      "`weir scrub --topic t --partition 0 --skip 1470-1499 -b h:1`"},
     {metadata_damaged, VERDICT_CRITICAL, "broker 2 found damage in its metadata log", "metadata.log.dir"},
+    {purges_wait, VERDICT_OK,
+     "compaction keeps expired tombstones or transaction markers in 5 partitions, and waits for broker 3 and "
+     "the backup to copy them",
+     "log.cleaner.purge.max.wait.ms"},
     {records_set_aside, VERDICT_CRITICAL,
      "broker 2 has set aside possibly acknowledged records that their partitions no longer have (t-0 on "
      "broker 2)",

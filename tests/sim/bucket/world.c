@@ -50,6 +50,7 @@ static int draw_numbers(struct bucket_world *w, const char **sets)
         {"log.retention.check.interval.ms", 300, 1500},
         {"log.cleaner.backoff.ms", 300, 1500},
         {"log.cleaner.delete.retention.ms", 500, 2000},
+        {"log.cleaner.purge.max.wait.ms", 0, bucket_world_below(w, 2) ? 500 : 1000000},
         {"log.cleaner.dedupe.buffer.size", 1 << 20, 1 << 20},
         {"log.scrub.interval.ms", 3000, w->damages ? 8000 : 100000},
     };

@@ -81,6 +81,8 @@ static void nodes_make(struct world *w)
     snprintf(text[n++], WORDS, "log.cleaner.backoff.ms=%d", 500 + (int)sim_below(w->s, 5000));
     snprintf(text[n++], WORDS, "log.scrub.interval.ms=%d", 4000 + (int)sim_below(w->s, 12000));
     snprintf(text[n++], WORDS, "log.cleaner.dedupe.buffer.size=1048576");
+    if (sim_below(w->s, 2)) /* so that replicas miss purges */
+        snprintf(text[n++], WORDS, "log.cleaner.purge.max.wait.ms=%d", (int)sim_below(w->s, 2000));
     snprintf(text[n++], WORDS, "leader.replication.throttled.rate=%d", draw_throttle(w));
     snprintf(text[n++], WORDS, "follower.replication.throttled.rate=%d", draw_throttle(w));
     snprintf(text[n++], WORDS, "replica.alter.log.dirs.io.max.bytes.per.second=%d",
@@ -384,7 +386,7 @@ static void await_equal_copies(struct world *w)
 {
     char why[COPIES_WHY];
 
-    /* A follower that has missed a purge is compared only when it has caught up (log/clean/purges.h). */
+    /* A follower that has missed a purge copies the log anew only when it has caught up (log/clean/purges.h). */
     (void)sim_run(w->s, NULL, NULL, 5 * NS_PER_S);
     for (int second = 0; !copies_agree(w->copies, why); second++) {
         SIM_CHECK(second < EQUAL_S, "replicas don't become equal: %s", why);

@@ -157,6 +157,8 @@ static void start_nodes(struct world *w)
                                 "offsets.commit.timeout.ms=2000",
                                 "log.roll.ms=1500",
                                 "log.cleaner.backoff.ms=1000",
+                                sim_below(w->s, 2) ? "log.cleaner.purge.max.wait.ms=0"
+                                                   : "log.cleaner.purge.max.wait.ms=600000",
                                 "log.cleaner.min.cleanable.ratio=0.01",
                                 "log.cleaner.delete.retention.ms=1000"};
 

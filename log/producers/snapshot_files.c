@@ -14,88 +14,86 @@ enum {
     SNAPSHOT_FILE_MAX = 1 << 30,
 };
 
-static void put_big_endian(uint8_t **to, uint64_t v, int size)
+/* Kafka drops each expired row by itself. So no row has a later timestamp than the producer's last row, which it would then replace. */
+static void encode_row(const struct producer *r, const struct producer_past *batch, bool is_last, uint8_t *to)
 {
-    for (int i = size - 1; i >= 0; i--, v >>= 8)
-        (*to)[i] = (uint8_t)v;
-    *to += size;
-}
+    const bool has_own_timestamp = !is_last && batch->timestamp < r->last_timestamp;
 
-/* Reads a signed big-endian integer of `size` bytes. */
-static int64_t take_big_endian(const uint8_t **from, int size)
-{
-    uint64_t v = (*from)[0] & 0x80 ? UINT64_MAX : 0;
-
-    for (int i = 0; i < size; i++)
-        v = v << 8 | (*from)[i];
-    *from += size;
-    return (int64_t)v;
-}
-
-static void encode_row(const struct producer *r, uint8_t **to)
-{
-    put_big_endian(to, (uint64_t)r->id, 8);
-    put_big_endian(to, (uint64_t)r->epoch, 2);
-    put_big_endian(to, (uint64_t)producer_last_sequence(r), 4);
-    put_big_endian(to, (uint64_t)producer_last_offset(r), 8);
-    put_big_endian(to, r->n ? (uint64_t)r->past[r->n - 1].offset_delta : 0, 4);
-    put_big_endian(to, (uint64_t)r->last_timestamp, 8);
-    put_big_endian(to, (uint64_t)r->coordinator_epoch, 4);
-    put_big_endian(to, (uint64_t)r->txn_first, 8);
+    put_be64(to, (uint64_t)r->id);
+    put_be16(to + 8, (uint16_t)r->epoch);
+    put_be32(to + 10, (uint32_t)batch->last_sequence);
+    put_be64(to + 14, (uint64_t)batch->last_offset);
+    put_be32(to + 22, (uint32_t)batch->offset_delta);
+    put_be64(to + 26, (uint64_t)(has_own_timestamp ? batch->timestamp : r->last_timestamp));
+    put_be32(to + 34, (uint32_t)r->coordinator_epoch);
+    put_be64(to + 38, (uint64_t)r->txn_first);
 }
 
 void snapshot_encode(const struct producers *p, struct bytes *out)
 {
-    size_t len = SNAPSHOT_HEAD + (size_t)p->n * SNAPSHOT_ROW;
-    uint8_t *head = bytes_more(out, len), *to = head + SNAPSHOT_CRC_FROM;
+    static const struct producer_past no_batch = {.last_offset = -1, .last_sequence = -1};
+    uint32_t n_rows = 0;
 
-    put_big_endian(&to, p->n, 4);
     for (uint32_t i = 0; i < p->n; i++)
-        encode_row(&p->rows[i], &to);
+        n_rows += p->rows[i].n ? p->rows[i].n : 1;
+    const size_t len = SNAPSHOT_HEAD + (size_t)n_rows * SNAPSHOT_ROW;
+    uint8_t *head = bytes_more(out, len), *to = head + SNAPSHOT_HEAD;
+
+    for (uint32_t i = 0; i < p->n; i++, to += SNAPSHOT_ROW) {
+        const struct producer *r = &p->rows[i];
+
+        for (int j = 0; j < r->n - 1; j++, to += SNAPSHOT_ROW)
+            encode_row(r, &r->past[j], false, to);
+        encode_row(r, r->n ? &r->past[r->n - 1] : &no_batch, true, to);
+    }
     ASSERT(to == head + len);
-    to = head;
-    put_big_endian(&to, SNAPSHOT_VERSION, 2);
-    put_big_endian(&to, crc32c(0, head + SNAPSHOT_CRC_FROM, len - SNAPSHOT_CRC_FROM), 4);
+    put_be16(head, SNAPSHOT_VERSION);
+    put_be32(head + SNAPSHOT_CRC_FROM, n_rows);
+    put_be32(head + 2, crc32c(0, head + SNAPSHOT_CRC_FROM, len - SNAPSHOT_CRC_FROM));
 }
 
-static bool decode_row(const uint8_t *from, struct producer *r)
+static int64_t row_producer_id(const uint8_t *row)
 {
-    struct producer_past past;
+    return (int64_t)get_be64(row);
+}
 
-    *r = (struct producer){.id = take_big_endian(&from, 8)};
-    r->epoch = (int16_t)take_big_endian(&from, 2);
-    past.last_sequence = (int32_t)take_big_endian(&from, 4);
-    past.last_offset = take_big_endian(&from, 8);
-    past.offset_delta = (int32_t)take_big_endian(&from, 4);
-    past.timestamp = r->last_timestamp = take_big_endian(&from, 8);
-    r->coordinator_epoch = (int32_t)take_big_endian(&from, 4);
-    r->txn_first = take_big_endian(&from, 8);
-    if (r->txn_first < 0)
-        r->txn_first = -1;
-    if (past.last_offset >= 0)
-        r->past[r->n++] = past;
-    return r->id >= 0;
+/* Adds a row to what the producer's earlier rows have put into `r`. A row that doesn't continue those rows replaces them. */
+static void decode_row(const uint8_t *row, struct producer *r)
+{
+    const int16_t epoch = (int16_t)get_be16(row + 8);
+    const int64_t txn_first = (int64_t)get_be64(row + 38);
+    const struct producer_past batch = {.last_sequence = (int32_t)get_be32(row + 10),
+                                        .last_offset = (int64_t)get_be64(row + 14),
+                                        .offset_delta = (int32_t)get_be32(row + 22),
+                                        .timestamp = (int64_t)get_be64(row + 26)};
+
+    if (epoch != r->epoch || batch.last_offset <= producer_last_offset(r) || r->n == PRODUCER_BATCHES_MAX)
+        r->n = 0;
+    if (batch.last_offset >= 0)
+        r->past[r->n++] = batch;
+    r->epoch = epoch;
+    r->last_timestamp = batch.timestamp;
+    r->coordinator_epoch = (int32_t)get_be32(row + 34);
+    r->txn_first = txn_first < 0 ? -1 : txn_first;
 }
 
 enum err snapshot_decode(struct producers *p, struct slice s)
 {
-    struct producer row;
-    const uint8_t *at = s.p;
-
-    if (s.len < SNAPSHOT_HEAD || take_big_endian(&at, 2) != SNAPSHOT_VERSION)
+    if (s.len < SNAPSHOT_HEAD || get_be16(s.p) != SNAPSHOT_VERSION)
         return E_MALFORMED;
-    uint32_t crc = (uint32_t)take_big_endian(&at, 4);
-    if (crc != crc32c(0, at, s.len - SNAPSHOT_CRC_FROM))
+    if (get_be32(s.p + 2) != crc32c(0, s.p + SNAPSHOT_CRC_FROM, s.len - SNAPSHOT_CRC_FROM))
         return E_CORRUPT_MESSAGE;
-    int64_t n = take_big_endian(&at, 4);
-    if (n < 0 || (uint64_t)n * SNAPSHOT_ROW != s.len - SNAPSHOT_HEAD)
+    if ((uint64_t)get_be32(s.p + SNAPSHOT_CRC_FROM) * SNAPSHOT_ROW != s.len - SNAPSHOT_HEAD)
         return E_MALFORMED;
-    for (int64_t i = 0; i < n; i++)
-        if (!decode_row(at + i * SNAPSHOT_ROW, &row))
+    for (size_t at = SNAPSHOT_HEAD; at < s.len; at += SNAPSHOT_ROW)
+        if (row_producer_id(s.p + at) < 0)
             return E_MALFORMED;
-    for (int64_t i = 0; i < n; i++) {
-        (void)decode_row(at + i * SNAPSHOT_ROW, &row);
-        producers_put(p, &row);
+    for (size_t at = SNAPSHOT_HEAD; at < s.len;) {
+        struct producer r = {.id = row_producer_id(s.p + at)};
+
+        for (; at < s.len && row_producer_id(s.p + at) == r.id; at += SNAPSHOT_ROW)
+            decode_row(s.p + at, &r);
+        producers_put(p, &r);
     }
     return E_OK;
 }

@@ -358,12 +358,18 @@ void world_verify_producers(struct log_world *w)
 
         if (last < 0 || w->base[last] < log_start(w->log))
             continue;
-        idempotent_batch(w, last, 0, w->sequence[last], &b);
-        a.bytes = bytes_slice(&b);
-        CHECK_OK(log_append(w->log, &a));
-        CHECK(a.duplicate);
-        CHECK_EQ(a.base_offset, w->base[last]);
-        bytes_drop(&b);
+        for (int i = last, n = 0; i >= 0 && n < PRODUCER_BATCHES_MAX && w->base[i] >= log_start(w->log);
+             i--) {
+            if (idempotent_producer(i) != producer)
+                continue;
+            idempotent_batch(w, i, 0, w->sequence[i], &b);
+            a.bytes = bytes_slice(&b);
+            CHECK_OK(log_append(w->log, &a));
+            CHECK(a.duplicate);
+            CHECK_EQ(a.base_offset, w->base[i]);
+            bytes_drop(&b);
+            n++;
+        }
         idempotent_batch(w, last, 0, sequence_next(w, producer) + 1, &b);
         a.bytes = bytes_slice(&b);
         CHECK_EQ(log_append(w->log, &a), E_OUT_OF_ORDER_SEQUENCE_NUMBER);

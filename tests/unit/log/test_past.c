@@ -12,7 +12,7 @@ enum { TIERED = 31, BATCHES = 40, PRODUCERS = 8 };
 /* A log's producers and epochs at one offset, in memory that survives a crash. */
 struct state {
     int64_t end;
-    uint8_t snapshot[512];
+    uint8_t snapshot[2048];
     size_t len;
     struct producer producers[PRODUCERS];
     uint32_t n_producers;
@@ -54,6 +54,9 @@ static void check_state(const struct log *log, struct state *s)
         CHECK(got);
         CHECK_EQ(got->txn_first, want->txn_first);
         CHECK_EQ(producer_last_sequence(got), producer_last_sequence(want));
+        CHECK_EQ(got->n, want->n);
+        for (int i = 0; i < want->n; i++)
+            CHECK_EQ(got->past[i].last_offset, want->past[i].last_offset);
     }
 }
 

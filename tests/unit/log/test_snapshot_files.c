@@ -1,4 +1,6 @@
+#include "base/compression/codec.h"
 #include "log/producers/snapshot_files.h"
+#include "proto/bigend.h"
 #include "tests/unit/log/fault_sweep.h"
 
 static struct producer_batch batch_at(int64_t id, int64_t base, int32_t sequence, int32_t n)
@@ -73,6 +75,86 @@ TEST(snapshot_files, golden_bytes)
     bytes_drop(&out);
     producers_drop(&p);
     producers_drop(&q);
+    heap_drop(h);
+}
+
+enum { HEAD = 10, ROW = 46, TIMESTAMP_AT = 26 };
+
+/* Encodes producer 77, with a batch of ten records for each timestamp. */
+static struct bytes encode_batches(struct heap *h, const int64_t *timestamps, int n)
+{
+    struct bytes out = {.heap = h};
+    struct producers p;
+
+    producers_init(&p, h, 1);
+    for (int i = 0; i < n; i++) {
+        struct producer_batch b = batch_at(77, 256 + 10 * i, 10 * i, 10);
+
+        b.max_timestamp = timestamps[i];
+        producers_apply(&p, &b);
+    }
+    snapshot_encode(&p, &out);
+    producers_drop(&p);
+    return out;
+}
+
+/* Each batch has a row of Kafka's format. The newest comes last, because Kafka keeps a producer's last row. */
+TEST(snapshot_files, golden_bytes_of_two_batches)
+{
+    static const char golden[] = "\0\0\0\2"                         /* count */
+                                 "\0\0\0\0\0\0\0\x4d\0\3\0\0\0\x09" /* id, epoch, last sequence */
+                                 "\0\0\0\0\0\0\1\x09\0\0\0\x09"     /* last offset, its delta */
+                                 "\0\0\0\0\0\0\0\6\xff\xff\xff\xff" /* timestamp, coordinator epoch */
+                                 "\xff\xff\xff\xff\xff\xff\xff\xff" /* open transaction */
+                                 "\0\0\0\0\0\0\0\x4d\0\3\0\0\0\x13"
+                                 "\0\0\0\0\0\0\1\x13\0\0\0\x09"
+                                 "\0\0\0\0\0\0\0\7\xff\xff\xff\xff"
+                                 "\xff\xff\xff\xff\xff\xff\xff\xff";
+    struct heap *h = heap_new(true);
+    struct bytes out = encode_batches(h, (int64_t[]){6, 7}, 2);
+
+    CHECK_EQ(out.len, HEAD + 2 * ROW);
+    CHECK(memcmp(out.p + 6, golden, sizeof(golden) - 1) == 0);
+    bytes_drop(&out);
+    heap_drop(h);
+}
+
+/* Kafka expires each row by its timestamp. No earlier row outlives the last one, even if the producer's timestamps fall. */
+TEST(snapshot_files, the_last_row_expires_last)
+{
+    struct heap *h = heap_new(true);
+    struct bytes out = encode_batches(h, (int64_t[]){9, 7}, 2);
+
+    CHECK_EQ(get_be64(out.p + HEAD + TIMESTAMP_AT), 7);
+    bytes_drop(&out);
+    heap_drop(h);
+}
+
+static const struct {
+    int n_before;
+    int16_t epoch;
+    int64_t last_offset;
+} STRAY_ROWS[] = {{PRODUCER_BATCHES_MAX, 3, 1000}, {2, 4, 1000}, {2, 3, 275}, {2, 3, -1}};
+
+/* A sixth row, or one with another epoch or without a higher offset, replaces the producer's earlier rows, as in Kafka. */
+TEST_EACH(snapshot_files, a_row_that_does_not_continue_replaces, STRAY_ROWS)
+{
+    struct heap *h = heap_new(true);
+    struct bytes out = encode_batches(h, (int64_t[PRODUCER_BATCHES_MAX]){0}, row->n_before);
+    uint8_t *stray = bytes_more(&out, ROW);
+    struct producers p;
+
+    memcpy(stray, stray - ROW, ROW);
+    put_be16(stray + 8, (uint16_t)row->epoch);
+    put_be64(stray + 14, (uint64_t)row->last_offset);
+    put_be32(out.p + 6, (uint32_t)row->n_before + 1);
+    put_be32(out.p + 2, crc32c(0, out.p + 6, out.len - 6));
+    producers_init(&p, h, 1);
+    CHECK_OK(snapshot_decode(&p, bytes_slice(&out)));
+    CHECK_EQ(producers_get(&p, 77)->n, row->last_offset >= 0);
+    CHECK_EQ(producer_last_offset(producers_get(&p, 77)), row->last_offset);
+    producers_drop(&p);
+    bytes_drop(&out);
     heap_drop(h);
 }
 

@@ -1,4 +1,5 @@
 #include "log/clean/batch.h"
+#include "log/producers/marker.h"
 
 enum err clean_batch_map(struct clean_map *m, struct heap *h, struct codec_cache *codecs,
                          const struct batch_view *v, int64_t from, size_t record_max, int64_t *end)
@@ -142,9 +143,24 @@ static bool begins_leader_epoch(const struct clean_rules *rules, const struct ba
     return v->leader_epoch > 0 && v->leader_epoch > epochs_at(rules->epochs, v->base_offset - 1);
 }
 
+/* Only transactions that have ended are compacted, and no producer retries a batch of such a transaction. */
+static bool may_be_retried(const struct clean_rules *rules, const struct batch_view *v)
+{
+    struct producer_batch b;
+    struct producer_past original;
+
+    if (v->producer_id < 0 || v->attributes & BATCH_TRANSACTIONAL)
+        return false;
+    producer_batch_from_view(v, &b);
+    return producers_check(rules->producers, &b, FROM_CLIENT, &original) == E_DUPLICATE_SEQUENCE_NUMBER &&
+           original.last_offset == v->last_offset;
+}
+
 static bool must_keep_header(const struct clean_rules *rules, const struct batch_view *v)
 {
     if (v->last_offset + 1 >= rules->upto || begins_leader_epoch(rules, v))
+        return true;
+    if (may_be_retried(rules, v))
         return true;
     return v->producer_id >= 0 && producers_need_batch(rules->producers, v->producer_id, v->producer_epoch,
                                                        v->last_offset, v->attributes & BATCH_CONTROL);

@@ -13,8 +13,11 @@
  *  - Records of aborted transactions are deleted. The marker of a transaction gets a delete horizon when no
  *    batch of the transaction is left in front of it (clean/txns.h). The marker stays until that horizon.
  *
- * One rule is weir's own: the header of a leader epoch's first batch stays. A replica that copies or scans the log learns from it where the
- * epoch begins. With a later offset, that replica as leader would let a follower keep uncommitted records of the epoch before.
+ * Two rules are weir's own. Both keep a header for a replica that copies or scans the log:
+ *
+ *  - The header of a leader epoch's first batch stays, and tells where the epoch begins. With a later offset, that replica as leader
+ *    would let a follower keep uncommitted records of the epoch before.
+ *  - The headers of an idempotent producer's last five batches stay, so that the replica recognizes a retry of each.
  *
  * Loop:   any, but one at a time. No file is read or written here.
  * Memory: a batch that loses records is held uncompressed while it is rewritten. Headers are copied as bytes. */

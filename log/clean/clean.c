@@ -455,7 +455,7 @@ static enum err begin_compaction(struct log_task *task, enum err err)
         struct producer row = log->producers.rows[i];
 
         row.txn_first = -1;
-        if (producer_last_offset(&row) < c->range.upto)
+        if (row.n == 0 || row.past[0].last_offset < c->range.upto)
             producers_put(&task->view->producers, &row);
     }
     c->rules.codecs = task->view->env->config.codecs;

@@ -14,6 +14,12 @@
 /* How long producers retry a batch by default: librdkafka's delivery.timeout.ms. Java's is shorter. */
 enum { PRODUCER_RETRY_MS = 300000 };
 
+static bool may_repair_bring_batches(const struct partition *p)
+{
+    return log_damage(p->log)->n > 0 && log_producers_incomplete(p->log) &&
+           partition_repair_state(p) != REPAIR_IMPOSSIBLE;
+}
+
 /* A log that was loaded with damage doesn't know its producers' batches there, and would miss a duplicate or a gap. So a producer waits
  * for the repair, or for a better leader, unless it has a batch after the damage. A repair may take days if a broker is down. So a
  * producer's first batch waits only as long as it may be a retry. */
@@ -24,14 +30,26 @@ static bool may_lack_sequence(const struct partitions *ps, const struct partitio
     const struct producer *known;
     struct batch_view v;
 
-    if (damage->n == 0 || !log_producers_incomplete(p->log) ||
-        partition_repair_state(p) == REPAIR_IMPOSSIBLE || batch_head(a->bytes, &v) || v.producer_id < 0 ||
-        v.base_sequence < 0)
+    if (!may_repair_bring_batches(p) || batch_head(a->bytes, &v) || v.producer_id < 0 || v.base_sequence < 0)
         return false;
     if (v.base_sequence == 0 && partition_damage_age_ms(ps, p) >= PRODUCER_RETRY_MS)
         return false;
     known = producers_get(log_producers(p->log), v.producer_id);
     return !known || producer_last_offset(known) < damage->v[damage->n - 1].first;
+}
+
+/* A log may know a producer's last batch, while an earlier one lies in its damage or in its missing past. A retry of that batch waits
+ * too: after OUT_OF_ORDER_SEQUENCE_NUMBER, the producer would send the records again in a new epoch. */
+static bool may_lack_original(const struct partition *p, const struct log_append *a)
+{
+    const struct producer *known;
+    struct batch_view v;
+
+    if (!(may_repair_bring_batches(p) || local_tier_expects_past(p)) || batch_head(a->bytes, &v))
+        return false;
+    known = producers_get(log_producers(p->log), v.producer_id);
+    return known && known->epoch == v.producer_epoch &&
+           producer_sequence_sub(producer_last_sequence(known), v.base_sequence) < INT32_MAX / 2;
 }
 
 enum err partition_append(struct partitions *ps, struct partition *p, struct log_append *a)
@@ -47,6 +65,8 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
     a->leader_epoch = p->rep.leader_epoch;
     if (!err)
         err = log_append(p->log, a);
+    if (err == E_OUT_OF_ORDER_SEQUENCE_NUMBER && may_lack_original(p, a))
+        err = E_KAFKA_STORAGE_ERROR;
     if (err == E_FULL && log_directory(p->log)->full)
         isr_resign(ps, p);
     if (err)

@@ -501,7 +501,7 @@ bool local_tier_may_repair(const struct partition *p)
            !p->local_tier->lacks_objects;
 }
 
-static bool expects_past(const struct partition *p)
+bool local_tier_expects_past(const struct partition *p)
 {
     return log_past_state(p->log) == PAST_MISSING && p->local_tier && !p->local_tier->lacks_objects &&
            may_offload(p, partition_tier(p));
@@ -520,15 +520,16 @@ bool local_tier_may_hide_duplicate(const struct partition *p, struct slice batch
 {
     struct batch_view v;
 
-    return expects_past(p) && !batch_head(batch, &v) && v.producer_id >= 0 && v.base_sequence >= 0 &&
-           !producers_get(log_producers(p->log), v.producer_id) && !is_of_new_producer(p, &v);
+    return local_tier_expects_past(p) && !batch_head(batch, &v) && v.producer_id >= 0 &&
+           v.base_sequence >= 0 && !producers_get(log_producers(p->log), v.producer_id) &&
+           !is_of_new_producer(p, &v);
 }
 
 bool local_tier_awaits_epoch(const struct partition *p, int32_t epoch)
 {
     const struct epochs *known = log_epochs(p->log);
 
-    return expects_past(p) && epoch < (known->n > 0 ? known->v[0].epoch : p->rep.leader_epoch) &&
+    return local_tier_expects_past(p) && epoch < (known->n > 0 ? known->v[0].epoch : p->rep.leader_epoch) &&
            epoch < partition_tier(p)->last_epoch;
 }
 

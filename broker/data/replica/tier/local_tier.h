@@ -45,6 +45,7 @@ void local_tier_describe_source(const struct partition *p, struct follow_source 
 /* Rule 4. */
 bool local_tier_may_repair(const struct partition *p);                  /* its first damage */
 bool local_tier_awaits_epoch(const struct partition *p, int32_t epoch); /* only the catalog has its end */
+bool local_tier_expects_past(const struct partition *p); /* it is missing, and the bucket may have it */
 /* True if the batch must wait for a missing past, which may know its producer. */
 bool local_tier_may_hide_duplicate(const struct partition *p, struct slice batch);
 void local_tier_note_unverified(struct partition *p, int64_t end);

@@ -19,6 +19,8 @@ struct world {
     struct s3_server *server;
     struct uuid topic;
     int64_t producers, timestamp;
+    int32_t sequence; /* for send_batch() */
+    enum err err;     /* from send_batch() */
 };
 
 static struct partition *replica(const struct world *w, int i)
@@ -42,13 +44,15 @@ static int64_t send_batch(struct world *w, int i, int64_t producer)
 
     batch_spec_init(&spec);
     spec.producer_id = producer;
-    spec.base_sequence = spec.producer_epoch = 0;
+    spec.producer_epoch = 0;
+    spec.base_sequence = w->sequence;
     spec.v = &record;
     spec.n = 1;
     batch_build(NULL, &spec, &batch);
     in->topic_data.v->partition_data.v->records = bytes_slice(&batch);
     out = three_nodes_request(&w->nodes, i, in);
     bytes_drop(&batch);
+    w->err = err_of_wire(out->responses.v->partition_responses.v->error_code);
     return out->responses.v->partition_responses.v->base_offset;
 }
 
@@ -386,6 +390,29 @@ TEST(local_tier, new_producers_need_no_past)
     CHECK_EQ(send_batch(&w, 1, BATCHES), -1);
     w.timestamp++;
     CHECK_EQ(send_batch(&w, 1, BATCHES), BATCHES);
+    end(&w);
+}
+
+/* A new leader has only the last of a producer's batches. A retry of an earlier one waits for the bucket, and then gets its offset. */
+TEST(local_tier, a_retry_waits_for_the_past)
+{
+    enum { SENT = 3 };
+    struct world w;
+
+    begin(&w, 1);
+    for (w.sequence = 0; w.sequence < SENT; w.sequence++)
+        CHECK_EQ(send_batch(&w, 0, BATCHES), BATCHES + w.sequence);
+    set(&w, "local.retention.bytes", "1");
+    set_bucket(&w, S3_REFUSES);
+    move_to_node_1(&w);
+    CHECK_EQ(partition_local_start(replica(&w, 1)), BATCHES + SENT - 1);
+    w.sequence = 0;
+    CHECK_EQ(send_batch(&w, 1, BATCHES), -1);
+    CHECK_EQ(w.err, E_KAFKA_STORAGE_ERROR);
+    set_bucket(&w, S3_UP);
+    three_nodes_run(&w.nodes, RETRIES_MS);
+    for (w.sequence = 0; w.sequence < SENT; w.sequence++)
+        CHECK_EQ(send_batch(&w, 1, BATCHES), BATCHES + w.sequence);
     end(&w);
 }
 

@@ -313,6 +313,7 @@ static void part_append(struct shard *shard, struct produce_part *part)
                            .now_ms = s->now_ms};
     struct partition *p;
     enum err err = partition_find_open(ps, &part->item.id, &p);
+    const bool is_open = !err;
 
     if (!err && s->acks == ACKS_ALL && !replication_enough(partition_replication(p)))
         err = E_NOT_ENOUGH_REPLICAS;
@@ -320,7 +321,7 @@ static void part_append(struct shard *shard, struct produce_part *part)
         err = registry_admit_produce(shard->owner, &part->item.id);
     if (!err)
         err = partition_append(ps, p, &a);
-    part->item.err = err;
+    part->item.err = is_open ? partition_note_produce(p, err) : err;
     if (err)
         return;
     note_back_pressure(state, p, a.bytes.len);

@@ -84,6 +84,24 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
     return E_OK;
 }
 
+/* A broker that refuses a batch for now causes a gap before the producer's next batches, which are already on their way. If one of those got
+ * OUT_OF_ORDER_SEQUENCE_NUMBER, librdkafka would send all unacknowledged batches again in a new epoch, even those that are stored. So for
+ * some seconds after a refusal, a gap gets a retriable error too. A new leader may have refused batches before it led. */
+enum err partition_note_produce(struct partition *p, enum err err)
+{
+    enum { ON_THEIR_WAY_MS = 5000 };
+    const int64_t now_ms = partitions_now_ms(p->all);
+    const bool is_refused_for_now = err == E_NOT_ENOUGH_REPLICAS || err == E_NOT_LEADER_OR_FOLLOWER ||
+                                    (err && err_wire(err) == err_wire(E_KAFKA_STORAGE_ERROR));
+
+    if (is_refused_for_now || p->commit.produce_epoch != p->rep.leader_epoch)
+        p->commit.gaps_retriable_until_ms = now_ms + ON_THEIR_WAY_MS;
+    p->commit.produce_epoch = p->rep.leader_epoch;
+    if (err == E_OUT_OF_ORDER_SEQUENCE_NUMBER && now_ms < p->commit.gaps_retriable_until_ms)
+        return E_NOT_ENOUGH_REPLICAS;
+    return err;
+}
+
 int32_t partition_pause_ms(const struct partition *p, size_t appended)
 {
     return write_back_pause_ms(p->open, appended);

@@ -101,6 +101,8 @@ bool partition_confirm_end(struct partitions *ps, struct partition *p, int64_t o
  * responds without waiting for the high watermark has to wait for that flush.
  * Errors: those of log_append(). E_KAFKA_STORAGE_ERROR also if damage may hide the producer's last batch. */
 enum err partition_append(struct partitions *ps, struct partition *p, struct log_append *a);
+/* Call it with the result of each batch of a Produce request, also E_OK. Returns the error for the producer. */
+enum err partition_note_produce(struct partition *p, enum err err);
 /* How long a producer pauses after such an append, because the disk is behind (storage/back_pressure.h). */
 int32_t partition_pause_ms(const struct partition *p, size_t appended);
 bool partition_floods_disk(const struct partition *p); /* see write_back_is_flooded_by() */

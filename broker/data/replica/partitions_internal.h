@@ -16,6 +16,8 @@
 struct partition_commit {
     /* ---- commit.c's own ---- */
     struct received received;
+    int32_t produce_epoch; /* the leader epoch at the last Produce request */
+    int64_t gaps_retriable_until_ms;
 };
 
 struct partition_followed {

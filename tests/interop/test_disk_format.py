@@ -6,7 +6,7 @@ import pytest
 from confluent_kafka import KafkaError, TopicPartition
 
 from clients import records, toolchain
-from harness import clients, kafka
+from harness import clients, kafka, wire
 from harness.node import weir, weir_program
 from harness.process import run
 from harness.wait import LIMIT, until
@@ -149,3 +149,25 @@ def test_copied_partitions_are_served_and_take_new_records(records_file, tmp_pat
     assert appended == [["append", topic, str(len(written[topic])), str(len(written[topic]) + 39)] for topic in TOPICS]
     assert read(target) == {topic: lines + numbered(len(lines)) for topic, lines in written.items()}
     target.stop()
+
+
+@pytest.mark.soak
+@pytest.mark.kafka
+def test_kafka_takes_a_producers_last_row_from_a_snapshot(tmp_path):
+    """weir's snapshot has five rows for the producer. Kafka recognizes the last batch, and takes the next one."""
+    def send(node, sequence):
+        with wire.Connection(node.bootstrap) as connection:
+            batch = wire.batch(wire.record(0, b"value"), producer=(7, 0, sequence))
+            return wire.produce_error(connection.exchange(wire.produce("t", batch)))
+
+    source, target = weir_program.node(tmp_path / "source"), kafka.program.node(tmp_path / "target")
+    for node in source, target:
+        clients.create_topic(node.start(), "t")
+        until("the node leads", lambda: send(node, 0) == (0, 0))
+        assert [send(node, n) for n in range(1, 5)] == [(0, n) for n in range(1, 5)]
+        node.stop()
+    shutil.copy(source.data / f"t-0/{5:020}.snapshot", target.data / "t-0")
+    target.start()
+    until("Kafka recognizes the last batch", lambda: send(target, 4) == (0, 4))
+    assert send(target, 3)[0] == KafkaError.OUT_OF_ORDER_SEQUENCE_NUMBER, "Kafka has scanned the log instead"
+    assert send(target, 5) == (0, 5)

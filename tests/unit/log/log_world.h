@@ -55,7 +55,7 @@ void world_verify(struct log_world *w);
 void world_verify_aborted(struct log_world *w, int i, size_t max_bytes);
 /* With w->transactions: advances the high watermark, and checks that the last stable offset exposes no open transaction. */
 void world_replicated(struct log_world *w, int64_t hw);
-/* With w->idempotent: checks that resending each producer's last batch is detected as a duplicate, and that a sequence gap is rejected. */
+/* With w->idempotent: checks that resending each producer's last five batches stores nothing, and that a sequence gap is rejected. */
 void world_verify_producers(struct log_world *w);
 /* Truncates the model to the log's end offset. */
 void world_adopt_end(struct log_world *w);

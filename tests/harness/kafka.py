@@ -1,10 +1,16 @@
 """Apache Kafka itself: its broker, its tools, and programs in Java that use its jars. pom.xml has the versions."""
+import contextlib
 import fcntl
+import itertools
 import os
+import queue
 import shutil
 import socket
 import subprocess
+import threading
+import time
 from pathlib import Path
+from types import SimpleNamespace
 
 from harness.cache import cached
 from harness.cleanup import at_end
@@ -68,6 +74,48 @@ class Tools:
         self._java.stdin.flush()
         code, out, err = map(int, self._java.stdout.readline().split())
         return subprocess.CompletedProcess(command, code, self._java.stdout.read(out).decode(), self._java.stdout.read(err).decode())
+
+
+class JavaProducer:
+    """Java's producer with its default settings, behind those methods of confluent_kafka.Producer that a Load calls."""
+
+    @staticmethod
+    def build():
+        """Returns its command. The first call needs the network."""
+        return java_program("clients-newest", Path(__file__).with_name("Writer.java"))
+
+    def __init__(self, brokers):
+        self._java = subprocess.Popen([*self.build(), brokers.bootstrap], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        at_end(self._java.wait)
+        at_end(self._java.kill)
+        assert self._java.stdout.readline() == "ready\n"
+        self._ids, self._waiting, self._results = itertools.count(), {}, queue.SimpleQueue()
+        threading.Thread(target=self._read_results, daemon=True).start()
+
+    def _read_results(self):
+        for line in self._java.stdout:
+            self._results.put(line.split(maxsplit=2))
+
+    def _deliver(self, record_id, offset, error=None):
+        partition, on_delivery = self._waiting.pop(int(record_id))
+        on_delivery(error and SimpleNamespace(str=lambda: error), SimpleNamespace(partition=lambda: partition, offset=lambda: int(offset)))
+
+    def produce(self, topic, value, partition, on_delivery):
+        record_id = next(self._ids)
+        self._waiting[record_id] = partition, on_delivery
+        print(record_id, topic, partition, value.hex(), file=self._java.stdin, flush=True)
+
+    def poll(self, seconds):
+        with contextlib.suppress(queue.Empty):
+            self._deliver(*self._results.get(timeout=seconds))
+            while True:
+                self._deliver(*self._results.get_nowait())
+
+    def flush(self, seconds):
+        end = time.monotonic() + seconds
+        while self._waiting and time.monotonic() < end:
+            self.poll(0.1)
+        return len(self._waiting)
 
 
 class KafkaProgram:

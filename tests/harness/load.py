@@ -49,14 +49,15 @@ def key_of(value):
 
 
 class Load(Worker):
-    """A producer that continues through every fault. acked: number of the record -> (partition, offset). pause: seconds between records."""
+    """A producer that continues through every fault. acked: number of the record -> (partition, offset). pause: seconds between records.
+    producer: one to use in place of librdkafka's."""
 
-    def __init__(self, brokers, topic, name="load", idempotent=True, settings=None, pause=0.002, in_flight=IN_FLIGHT):
+    def __init__(self, brokers, topic, name="load", idempotent=True, settings=None, pause=0.002, in_flight=IN_FLIGHT, producer=None):
         super().__init__(name)
         self.topic, self.idempotent, self.pause, self.in_flight = topic, idempotent, pause, in_flight
         self.on_hold = False  # while it is true, no new records are sent
         self.acked, self.failed, self.sent, self._newest_acked = {}, [], 0, collections.Counter()
-        self._producer = clients.producer(brokers, {**PRODUCER, "enable.idempotence": idempotent, **(settings or {})})
+        self._producer = producer or clients.producer(brokers, {**PRODUCER, "enable.idempotence": idempotent, **(settings or {})})
 
     def record(self, number):
         """The arguments of produce() for the record with this number."""
@@ -162,7 +163,7 @@ def check_acked(load, acked, stored):
     for number, place in acked.items():
         found = places[number]
         assert found, f"{load.name}: record {number}, acknowledged at {place}, is lost"
-        # The broker knows the offsets of a producer's last five batches. A retry of an older one gets none.
+        # If a batch gets a retriable error and the next one succeeds, librdkafka reports both as stored, the first without an offset.
         no_offset = load.idempotent and (place[1] is None or place[1] < 0)
         assert place in found or no_offset, f"{load.name}: record {number} is at {found}, not at {place}"
         assert len(found) == 1 or not load.idempotent, f"{load.name}: record {number} is stored {len(found)} times: {found}"

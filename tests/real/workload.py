@@ -6,6 +6,7 @@ import json
 from confluent_kafka import OFFSET_BEGINNING, KafkaError, KafkaException, TopicPartition
 
 from harness import clients
+from harness.kafka import JavaProducer
 from harness.load import (IN_FLIGHT_WITH_SILENT_LEADERS, NOT_FAILURES, PARTITIONS, Load, Transactions, Worker, check_stored,
                           check_transactions, key_of)
 from harness.wait import until
@@ -152,6 +153,14 @@ class Workload:
         self.writer.wait_committed()  # now the internal topics exist
         for topic, size in SEGMENT_BYTES.items():
             cluster.weir("configs", "--alter", "--topic", topic, "--add-config", f"{segment_setting}={size}")
+
+    def add_java_producer(self):
+        self.loads.append(Load(self.cluster, PLAIN, "java", pause=LOAD["pause"], producer=JavaProducer(self.cluster)).start())
+
+    def count_duplicates(self):
+        """For each producer of PLAIN, how many surplus copies of its records the group has read."""
+        copies = collections.Counter(record for read in self.group.read for record in list(read.values()))
+        return {load.name: sum(n - 1 for (name, _), n in copies.items() if name == load.name) for load in self.loads}
 
     def _call_as(self, group, call):
         consumer = clients.consumer(self.cluster, {"group.id": group})

@@ -2,7 +2,7 @@
 
  1. During a single fault, all partitions take records again soon.
  2. After each round the cluster heals by itself: `weir status` is content, and the files of all replicas are whole and equal.
- 3. No acknowledged record is lost, duplicated or reordered, and no deleted key comes back.
+ 3. No acknowledged record is lost, duplicated or reordered, and no deleted key comes back. One producer is Java's, with its defaults.
  4. Memory is flat after the first five minutes. A restart would hide a leak, so one node gets only the faults that its process survives.
     Outages of all nodes come in the last quarter of the time, when memory is no longer measured.
 
@@ -23,6 +23,7 @@ import pytest
 from harness import process
 from harness.cluster import Cluster
 from harness.disks import Image
+from harness.kafka import JavaProducer
 from harness.load import PARTITIONS
 from harness.network import Network
 from harness.node import SEVERAL_LOOPS, weir_program
@@ -33,7 +34,7 @@ from real.faults import FAULTS, Disk, Partition, use_own_boot_id
 from real.random_requests import seeded_random
 from real.workload import COMPACTED, KEYED, OFFSETS, PLAIN, TRANSACTION_STATE, TRANSACTIONAL, Workload
 
-pytestmark = [pytest.mark.root, pytest.mark.needs("ip", "fsfreeze"), pytest.mark.no_sanitizer]
+pytestmark = [pytest.mark.root, pytest.mark.java, pytest.mark.needs("ip", "fsfreeze"), pytest.mark.no_sanitizer]
 
 GIVE_WAY_SECONDS = 25  # less than replica.lag.time.max.ms, after which even a leader that is told nothing drops a follower
 AUDIT_SECONDS, FINAL_CHECK_SECONDS = 60, 45
@@ -61,6 +62,7 @@ class World:
     """The cluster, its machines and its clients. whole: partition -> the offsets that all replicas had when the cluster last healed."""
 
     def __init__(self, directory, stack):
+        JavaProducer.build()  # before the test gets its private network
         self.cluster = Cluster(directory, settings=SETTINGS)
         self.network, self.disks, self.survivor = Network(self.cluster), {}, self.cluster.node(1)
         for node in self.cluster.nodes:
@@ -74,6 +76,7 @@ class World:
         self.survivor.settings.append(f"metrics.listener={self.survivor.host}:{METRICS_PORT}")
         stack.push(self._keep_files_after_a_failure)
         self.workload = Workload(self.cluster.start())
+        self.workload.add_java_producer()
         self.whole = dict.fromkeys(WATCHED, range(0))
 
     def _keep_files_after_a_failure(self, failure, *details):
@@ -166,6 +169,8 @@ class Run:
             time.sleep(rng.choice([0, 0.5, 2, 6]))
         seconds = world.wait_healed()
         self._say(f"    healed in {seconds:.1f} s")
+        duplicates = world.workload.count_duplicates()
+        assert not any(duplicates.values()), f"records are stored twice: {duplicates}"
         for fault in faults:
             self.healings[fault.name] = max(self.healings[fault.name], seconds)
         if not any(FAULTS[name].ends_all for name in self.faults):
@@ -196,6 +201,7 @@ class Run:
         yield f"growth after minute {WARM_UP_MINUTES}: {self.growth() or 'the run was too short to tell'}"
         yield (f"{sum(self.faults.values())} faults in {(time.monotonic() - self.began) / 60:.1f} minutes; the longest healing took "
                f"{max(self.healings.values(), default=0):.1f} s")
+        yield f"duplicates of each producer: {self.world.workload.count_duplicates()}"
         if self.acknowledged:
             yield f"{self.acknowledged} records were acknowledged, and all of them were read"
 

@@ -4,7 +4,6 @@
 #include "proto/schema/AlterPartitionReassignments.h"
 #include "proto/schema/DeleteTopics.h"
 #include "proto/schema/IncrementalAlterConfigs.h"
-#include "proto/schema/Produce.h"
 #include "tests/sim/clients/caller.h"
 
 #define DOOMED_TOPIC "doomed"
@@ -32,22 +31,13 @@ static struct slice build_batch(struct caller *c, struct history *h)
     struct arena *a = &c->ask.arena;
     VECTOR(struct batch_record) records = {0};
     uint8_t value[HISTORY_VALUE_MAX];
-    struct batch_spec spec;
-    struct bytes bytes;
 
     for (size_t sum = 0, len; sum < FETCH_BYTES / 2; sum += len) {
         len = history_value(h, history_next_number(h), value, sizeof(value));
         *vector_add(a, &records) = (struct batch_record){.timestamp = io_wall_ms(c->io),
                                                          .value = arena_copy(a, slice_of(value, len))};
     }
-    batch_spec_init(&spec);
-    spec.v = records.v;
-    spec.n = records.n;
-    bytes_init(&bytes, io_heap(c->io));
-    batch_build(NULL, &spec, &bytes);
-    const struct slice batch = arena_copy(a, bytes_slice(&bytes));
-    bytes_drop(&bytes);
-    return batch;
+    return wire_batch(a, NULL, records.v, records.n);
 }
 
 /* Returns true if a batch was acknowledged. */
@@ -55,26 +45,18 @@ static bool produce(struct world *w, struct caller *c, struct history *h)
 {
     const struct image_topic *t = image_topic_by_name(w->image, SLICE(h->topic));
     const struct image_partition *p = t ? image_partition(t, h->partition) : NULL;
-    struct ProduceRequest *in = caller_in(c, API_Produce);
+    struct ProduceRequest *in = wire_produce_in(&c->ask, -1, 2000);
     const uint32_t first = h->numbers + 1;
 
     if (!p || p->leader <= 0)
         return false;
-    in->acks = -1;
-    in->timeout_ms = 2000;
-    PROTO_ARRAY_NEW(&c->ask.arena, ProduceRequest_TopicProduceData, in->topic_data, 1);
-    in->topic_data.v[0].name = SLICE(h->topic);
-    PROTO_ARRAY_NEW(&c->ask.arena, ProduceRequest_PartitionProduceData, in->topic_data.v[0].partition_data,
-                    1);
-    in->topic_data.v[0].partition_data.v[0].index = h->partition;
-    in->topic_data.v[0].partition_data.v[0].records = build_batch(c, h);
-    const struct ProduceResponse *out = caller_request(c, p->leader, 10, in);
+    wire_produce_add(&c->ask, in, SLICE(h->topic), h->partition, build_batch(c, h));
+    const int64_t offset = caller_produce(c, p->leader, 10, in);
 
-    if (!out || out->responses.v[0].partition_responses.v[0].error_code)
+    if (offset < 0)
         return false;
     for (uint32_t n = first; n <= h->numbers && strstr(h->topic, COLD_PREFIX); n++)
-        history_record_seen(h, out->responses.v[0].partition_responses.v[0].base_offset + n - first, n,
-                            PROMISED);
+        history_record_seen(h, offset + n - first, n, PROMISED);
     return true;
 }
 

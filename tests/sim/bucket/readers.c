@@ -49,7 +49,7 @@ int64_t client_fetch(struct bucket_client *c, struct target to, struct reading *
         out && out->responses.n ? out->responses.v[0].partitions.v : NULL;
 
     c->last_error = p ? p->error_code : -1;
-    if (c->last_error == err_wire(E_OFFSET_OUT_OF_RANGE) && was_written)
+    if (p && react(c->caller.s, IN_FETCH, p->error_code) == REACT_RESET && was_written)
         history_check_start(c->history, r->log, r->next + 1, "a leader that says OFFSET_OUT_OF_RANGE");
     if (c->last_error)
         return -1;

@@ -2,7 +2,6 @@
 #include "clients.h"
 #include "proto/bigend.h"
 #include "proto/schema/InitProducerId.h"
-#include "proto/schema/Produce.h"
 #include "tests/sim/tally.h"
 
 enum { ITEM_BYTES = 8, LARGE_VALUE_BYTES = 200000 };
@@ -26,7 +25,7 @@ static int64_t new_producer_id(struct bucket_client *c)
         in->transactional_id = (struct slice){0};
         const struct InitProducerIdResponse *out = client_ask_any(c, 4, in);
 
-        if (out && !out->error_code)
+        if (out && react(c->caller.s, IN_INIT_PRODUCER_ID, out->error_code) == REACT_NONE)
             return out->producer_id;
     }
 }
@@ -38,8 +37,6 @@ static void build_batch(struct bucket_client *c, struct idempotent *p, struct kn
     struct arena *a = &c->history->arena;
     struct batch_record records[BATCH_MAX];
     struct batch_header headers[BATCH_MAX];
-    struct batch_spec spec;
-    struct bytes bytes;
 
     p->sequence += p->n;
     p->n = 1 + client_below(c, BATCH_MAX);
@@ -59,42 +56,33 @@ static void build_batch(struct bucket_client *c, struct idempotent *p, struct kn
                                            .headers = &headers[i],
                                            .headers_n = r->is_tombstone};
     }
-    batch_spec_init(&spec);
-    spec.producer_id = p->id;
-    spec.producer_epoch = 0;
-    spec.base_sequence = p->sequence;
-    spec.v = records;
-    spec.n = p->n;
-    bytes_init(&bytes, a->heap);
-    batch_build(NULL, &spec, &bytes);
-    p->batch = bytes_slice(&bytes);
-    p->records[p->n - 1]->bytes = (int64_t)bytes.len;
+    p->batch = wire_batch(a, &(struct batch_sender){.id = p->id, .sequence = p->sequence}, records, p->n);
+    p->records[p->n - 1]->bytes = (int64_t)p->batch.len;
 }
 
 /* Returns the offset, or -1. */
 static int64_t produce(struct bucket_client *c, struct target to, int index, struct slice batch)
 {
-    struct ProduceRequest *in = caller_in(&c->caller, API_Produce);
-    struct ProduceRequest_PartitionProduceData partition = {index, batch};
+    struct ProduceRequest *in = wire_produce_in(&c->caller.ask, -1, CLIENT_TIMEOUT_MS);
 
-    in->acks = -1;
-    in->timeout_ms = CLIENT_TIMEOUT_MS;
-    in->topic_data.v = &(struct ProduceRequest_TopicProduceData){SLICE(""), to.id, {&partition, 1}};
-    in->topic_data.n = 1;
-    const struct ProduceResponse *out = client_request(c, to.node, 13, in);
+    wire_produce_add(&c->caller.ask, in, SLICE(""), index, batch);
+    in->topic_data.v[0].topic_id = to.id;
+    const struct ProduceResponse_PartitionProduceResponse *p =
+        wire_produce_result(client_request(c, to.node, 13, in));
 
-    c->last_error = out ? out->responses.v[0].partition_responses.v[0].error_code : -1;
-    return c->last_error ? -1 : out->responses.v[0].partition_responses.v[0].base_offset;
+    c->last_error = p->error_code;
+    return p->error_code ? -1 : p->base_offset;
 }
 
-/* Sends the last batch until it is acknowledged. false: the log is deleted, or has forgotten the producer. */
+/* Sends the last batch until it is acknowledged. false: the log is deleted, or has forgotten the producer.
+ * Only Java's producer names a topic by its id. */
 static bool send_batch(struct bucket_client *c, const struct idempotent *p, struct known_log *log)
 {
     int64_t offset;
 
     while ((offset = produce(c, client_target(log), 0, p->batch)) < 0) {
-        const bool is_forgotten = c->last_error == err_wire(E_OUT_OF_ORDER_SEQUENCE_NUMBER) ||
-                                  c->last_error == err_wire(E_UNKNOWN_PRODUCER_ID);
+        const bool is_forgotten =
+            react_as(LIBRARY_JAVA, IN_PRODUCE, (int16_t)c->last_error) == REACT_NEW_EPOCH;
 
         DEMAND(c->history, log->name,
                !is_forgotten || log->topic == RISKY || log->topic == TRIMMED || log->deletable_below > 0,

@@ -183,7 +183,7 @@ int caller_coordinator(struct caller *c, int8_t key_type, const char *key)
         in->key = SLICE(key);
         in->key_type = key_type;
         out = caller_request(c, any_node(c), 3, in);
-        if (out && !out->error_code)
+        if (out && react(c->s, IN_FIND_COORDINATOR, out->error_code) == REACT_NONE)
             return out->node_id;
         if (out)
             pause_a_moment(c);
@@ -212,18 +212,15 @@ void caller_create_topic(struct caller *c, const char *name, int partitions, int
 struct slice caller_batch(struct caller *c, int64_t producer_id, int32_t sequence, struct slice value)
 {
     const struct batch_record record = {.timestamp = io_wall_ms(c->io), .key = value, .value = value};
-    struct batch_spec spec;
-    struct bytes bytes;
+    const struct batch_sender from = {.id = producer_id, .sequence = sequence};
 
-    batch_spec_init(&spec);
-    spec.producer_id = producer_id;
-    spec.producer_epoch = producer_id < 0 ? -1 : 0;
-    spec.base_sequence = sequence;
-    spec.v = &record;
-    spec.n = 1;
-    bytes_init(&bytes, io_heap(c->io));
-    batch_build(NULL, &spec, &bytes);
-    struct slice batch = arena_copy(&c->ask.arena, bytes_slice(&bytes));
-    bytes_drop(&bytes);
-    return batch;
+    return wire_batch(&c->ask.arena, producer_id < 0 ? NULL : &from, &record, 1);
+}
+
+int64_t caller_produce(struct caller *c, int node, int version, const struct ProduceRequest *in)
+{
+    const struct ProduceResponse_PartitionProduceResponse *p =
+        wire_produce_result(caller_request(c, node, version, in));
+
+    return react(c->s, IN_PRODUCE, p->error_code) == REACT_NONE ? p->base_offset : -1;
 }

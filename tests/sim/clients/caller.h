@@ -10,7 +10,8 @@
  * Loop:   a NET loop of the clients' machine, which never fails. run() has a stack of its own there, and may end.
  * Memory: a request is valid until caller_request(), a response until the next caller_in(). */
 #pragma once
-#include "connection.h"
+#include "produce_request.h"
+#include "reactions.h"
 #include "tests/sim/io/fiber.h"
 
 struct caller {
@@ -49,3 +50,5 @@ void caller_create_topic(struct caller *c, const char *name, int partitions, int
                          const char *settings);
 /* Returns a batch of one record for the current request. Its key is its value. producer_id -1: not idempotent. */
 struct slice caller_batch(struct caller *c, int64_t producer_id, int32_t sequence, struct slice value);
+/* Sends a request with one batch, outside of a transaction. Returns the batch's offset, or -1 if it may not be stored. */
+int64_t caller_produce(struct caller *c, int node, int version, const struct ProduceRequest *in);

@@ -156,7 +156,7 @@ void clients_add_producer(struct clients *c, struct history *b, int16_t acks, bo
     m->history = b;
     m->acks = acks;
     m->idempotent = idempotent;
-    m->id = -1;
+    m->id = m->leader_epoch = -1;
 }
 
 void clients_add_reader(struct clients *c, const char *topic)
@@ -224,20 +224,15 @@ void clients_of_cluster(struct clients *c, int brokers, int replicas)
     c->replicas = replicas;
 }
 
-/* Errors that a change of leader, or too few replicas, may cause. */
-static bool is_retriable_in_cluster(int16_t code)
+void check_error_has_cause(const struct clients *c, int16_t code)
 {
-    return code == err_wire(E_NOT_ENOUGH_REPLICAS) || code == err_wire(E_NOT_ENOUGH_REPLICAS_AFTER_APPEND) ||
-           code == err_wire(E_OFFSET_NOT_AVAILABLE) || code == err_wire(E_REQUEST_TIMED_OUT);
-}
+    const enum err err = err_of_wire(code);
 
-bool is_retriable(const struct clients *c, int16_t code)
-{
-    return code == err_wire(E_KAFKA_STORAGE_ERROR) ||
-           code == err_wire(E_NOT_LEADER_OR_FOLLOWER) || /* the partition's log directory is offline */
-           (c->one_of_several &&
-            (code == err_wire(E_UNKNOWN_TOPIC_OR_PARTITION) || code == err_wire(E_LEADER_NOT_AVAILABLE))) ||
-           (c->brokers && is_retriable_in_cluster(code));
+    SIM_CHECK(
+        c->brokers || err == E_KAFKA_STORAGE_ERROR ||
+            err == E_NOT_LEADER_OR_FOLLOWER || /* the partition's log directory is offline */
+            (c->one_of_several && (err == E_UNKNOWN_TOPIC_OR_PARTITION || err == E_LEADER_NOT_AVAILABLE)),
+        "a partition with one replica returns %s", err_name(err));
 }
 
 void clients_clear_goal(struct clients *c)
@@ -297,6 +292,11 @@ void clients_print_progress(const struct clients *c)
 
 void clients_drop(struct clients *c)
 {
+    for (int i = 0; i < c->n_producers; i++)
+        SIM_CHECK(!c->producers[i]->wrongly_refused,
+                  "%s-%d: number %u got OUT_OF_ORDER_SEQUENCE_NUMBER without a cause",
+                  c->producers[i]->history->topic, c->producers[i]->history->partition,
+                  c->producers[i]->wrongly_refused);
     for (int i = 0; i < c->n_histories; i++)
         history_drop(&c->histories[i]);
     sim_crash(c->s, c->node, SIM_PROCESS);

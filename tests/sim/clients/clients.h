@@ -5,7 +5,7 @@
  *     admin      creates and deletes topics, requests metadata, changes settings, deletes records
  *
  * Loop:    one NET loop of the clients' machine, which never fails.
- * Retries: an idempotent producer resends batches whose result is unknown; other producers drop them.
+ * Retries: as in reactions.def. A producer that isn't idempotent has retries=0.
  * Always:  each response is checked against the history at once; a contradiction ends the process. */
 #pragma once
 #include "connection.h"
@@ -14,10 +14,10 @@
 
 struct clients;
 
-enum { PRODUCER_FLIGHT = 4, HISTORIES_MAX = 12 };
+enum { PRODUCER_FLIGHT = 5, HISTORIES_MAX = 12 };
 
 struct clients_tally {
-    uint64_t produced, answered, silent, retried, refused, new_ids, duplicates;
+    uint64_t produced, answered, silent, retried, refused, new_ids, new_epochs;
     uint64_t fetched, waited, records, sessions, out_of_range, dials;
     uint64_t topics_made, topics_gone, metadata, settings, deleted, offsets, times;
     uint64_t too_early; /* batches rejected because the server's clock was far behind */

@@ -1,5 +1,6 @@
 #pragma once
 #include "clients.h"
+#include "reactions.h"
 #include "tests/sim/scenario.h"
 
 enum {
@@ -35,7 +36,8 @@ struct batch {
     int durable; /* history.durable when the batch was sent */
     int power_losses;
     int tries;
-    int opens; /* which connection it was first sent on */
+    int64_t made_ns;
+    bool overtaken; /* a later batch was acknowledged */
 };
 
 struct producer {
@@ -46,13 +48,18 @@ struct producer {
     int64_t id; /* -1: none yet */
     int16_t epoch;
     int32_t sequence;
-    int id_era;
-    bool overtaken;             /* the last acknowledged batch overtook an older, unacknowledged one */
-    bool gives_up;              /* the results of its pending batches can no longer be determined */
+    int id_era; /* history.power_losses when it got its id */
+    bool
+        is_known; /* the partition has acknowledged the oldest batch, so it checks the sequences of this id */
+    bool needs_epoch; /* it begins a new epoch when no batch is in flight */
+    bool may_repeat;  /* the guarantees allow that the new epoch stores the unacknowledged batches again */
+    uint32_t
+        wrongly_refused; /* a record's number. The seed fails only at its end, so that duplicates show first */
+    int32_t leader, leader_epoch; /* the newest that it has heard of */
+    bool needs_leader;
     struct batch *first, *last; /* unacknowledged batches, oldest first */
     int flight;
-    struct wire_request ask_id;
-    bool asking_id;
+    struct wire_request ask; /* Metadata or InitProducerId */
     int goal;
 };
 
@@ -143,6 +150,6 @@ void producer_start(struct producer *m);
 void reader_start(struct reader *r);
 void admin_start(struct admin *a);
 void admin_move(struct admin *a); /* admin_moves.c */
-/* Is this a temporary error for a request about a partition? */
-bool is_retriable(const struct clients *c, int16_t code);
+/* Without replication, only some of the errors that clients retry can have a cause. Fails the seed for the others. */
+void check_error_has_cause(const struct clients *c, int16_t code);
 bool topics_ready(const struct clients *c);

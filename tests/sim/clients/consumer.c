@@ -179,9 +179,8 @@ static void check_offset(struct reader *r, int p,
 
     if (epoch_refused(r, p, out->error_code))
         return;
-    if (out->error_code) {
-        SIM_CHECK(is_retriable(r->link.c, out->error_code), "%s-%d: ListOffsets failed with error %d",
-                  r->topic, p, out->error_code);
+    if (react(r->link.c->s, IN_LIST_OFFSETS, out->error_code) != REACT_NONE) {
+        check_error_has_cause(r->link.c, out->error_code);
         if (out->error_code == err_wire(E_NOT_LEADER_OR_FOLLOWER))
             link_move(&r->link, -1);
         return;
@@ -305,13 +304,12 @@ static void check_part(struct reader *r, const struct FetchResponse_PartitionDat
     if (r->needs_reset[p] ||
         epoch_refused(r, p, out->error_code)) /* the reader must first find its position again */
         return;
-    if (out->error_code == err_wire(E_OFFSET_OUT_OF_RANGE)) {
+    if (react(r->link.c->s, IN_FETCH, out->error_code) == REACT_RESET) {
         handle_out_of_range(r, p);
         return;
     }
     if (out->error_code) {
-        SIM_CHECK(is_retriable(r->link.c, out->error_code), "%s-%d: fetch failed with error %d", r->topic, p,
-                  out->error_code);
+        check_error_has_cause(r->link.c, out->error_code);
         if (out->error_code == err_wire(E_NOT_LEADER_OR_FOLLOWER))
             link_move(&r->link, out->current_leader.leader_id);
         return;
@@ -351,9 +349,7 @@ static void fetch_done(struct wire_request *a)
     if (a->err)
         return;
     r->link.c->tally.fetched++;
-    if (out->error_code) {
-        SIM_CHECK(out->error_code == err_wire(E_FETCH_SESSION_ID_NOT_FOUND), "fetch failed with error %d",
-                  out->error_code);
+    if (react(r->link.c->s, IN_SESSION, out->error_code) == REACT_RESET) {
         r->session = r->session_epoch = 0;
     } else if (out->session_id) {
         r->link.c->tally.sessions += !r->session;

@@ -1,15 +1,32 @@
-/* The producer of clients.h. Batches are sent in order. Those whose result isn't known are sent again, in
- * order, when no other is in flight. */
+/* The producer of clients.h. It has up to five unacknowledged batches, and reacts to errors as reactions.def says. The two libraries also
+ * differ in how they retry:
+ *
+ *     Java         sends a batch again only when that batch is the oldest, even while later batches are in flight
+ *     librdkafka   waits until no batch is in flight, and then sends all again. An acknowledgement also counts for all earlier batches
+ *
+ * Both send only to the leader of the newest leader epoch that they have heard of. */
 #include "base/check.h"
 #include "clients_internal.h"
-#include "proto/batch.h"
+#include "produce_request.h"
 #include "proto/schema/InitProducerId.h"
-#include "proto/schema/Produce.h"
+#include "proto/schema/Metadata.h"
 
 enum { TRIES_MAX = 1000 };
 static const int64_t TICK_NS = 100000000;
 
 static void batch_done(struct wire_request *a);
+
+static bool is_java(const struct producer *m)
+{
+    return library_of_seed(m->link.c->s) == LIBRARY_JAVA;
+}
+
+static void batch_assign_numbers(struct batch *b)
+{
+    b->number = history_next_number(b->producer->history);
+    for (int i = 1; i < b->n; i++)
+        (void)history_next_number(b->producer->history);
+}
 
 static struct batch *batch_new(struct producer *m)
 {
@@ -18,9 +35,8 @@ static struct batch *batch_new(struct producer *m)
 
     b->producer = m;
     b->n = 1 + (int)sim_below(c->s, RECORDS_MAX);
-    b->number = history_next_number(m->history);
-    for (int i = 1; i < b->n; i++)
-        (void)history_next_number(m->history);
+    b->made_ns = sim_now(c->s);
+    batch_assign_numbers(b);
     b->sequence = m->sequence;
     m->sequence += b->n;
     wire_request_init(&b->ask, c->io);
@@ -74,52 +90,44 @@ static struct batch_record record_new(const struct producer *m, uint32_t number,
     return r;
 }
 
-static struct slice batch_encode(struct batch *b, struct arena *a)
-{
-    struct producer *m = b->producer;
-    struct batch_record v[RECORDS_MAX] = {0};
-    struct batch_spec spec;
-    struct bytes bytes;
-    struct slice out;
-
-    batch_spec_init(&spec);
-    for (int i = 0; i < b->n; i++)
-        v[i] = record_new(m, b->number + (uint32_t)i, a);
-    spec.v = v;
-    spec.n = b->n;
-    spec.producer_id = m->id;
-    spec.producer_epoch = m->idempotent ? m->epoch : -1;
-    spec.base_sequence = m->idempotent ? b->sequence : -1;
-    bytes_init(&bytes, io_heap(m->link.c->io));
-    batch_build(NULL, &spec, &bytes);
-    out = arena_copy(a, bytes_slice(&bytes));
-    bytes_drop(&bytes);
-    return out;
-}
-
 static void batch_send(struct batch *b)
 {
     struct producer *m = b->producer;
-    struct ProduceRequest *in = wire_in(&b->ask, API_Produce);
-    struct arena *a = &b->ask.arena;
+    struct ProduceRequest *in = wire_produce_in(&b->ask, m->acks, 5000);
+    const struct batch_sender from = {.id = m->id, .epoch = m->epoch, .sequence = b->sequence};
+    struct batch_record v[RECORDS_MAX];
 
-    in->acks = m->acks;
-    in->timeout_ms = 5000;
-    PROTO_ARRAY_NEW(a, ProduceRequest_TopicProduceData, in->topic_data, 1);
-    in->topic_data.v[0].name = SLICE(m->history->topic);
-    PROTO_ARRAY_NEW(a, ProduceRequest_PartitionProduceData, in->topic_data.v[0].partition_data, 1);
-    in->topic_data.v[0].partition_data.v[0].index = m->history->partition;
-    in->topic_data.v[0].partition_data.v[0].records = batch_encode(b, a);
+    for (int i = 0; i < b->n; i++)
+        v[i] = record_new(m, b->number + (uint32_t)i, &b->ask.arena);
+    wire_produce_add(&b->ask, in, SLICE(m->history->topic), m->history->partition,
+                     wire_batch(&b->ask.arena, m->idempotent ? &from : NULL, v, b->n));
     b->durable = m->history->durable;
     b->power_losses = m->history->power_losses;
     b->ask.silent = m->acks == 0;
-    sim_note(m->link.c->s, "%s-%d: sends %u, %d records, id %lld sequence %d, try %d", m->history->topic,
-             m->history->partition, b->number, b->n, (long long)m->id, b->sequence, b->tries);
+    sim_note(m->link.c->s, "%s-%d: sends %u, %d records, id %lld epoch %d sequence %d, try %d, to node %d",
+             m->history->topic, m->history->partition, b->number, b->n, (long long)m->id, m->epoch,
+             b->sequence, b->tries, m->link.server);
     b->out = wire_send(&m->link.wire, &b->ask, m->link.c->brokers ? 10 : 9, in);
-    if (b->tries == 0)
-        b->opens = m->link.wire.opens;
     m->link.c->tally.retried += b->tries++ > 0;
     SIM_CHECK(b->tries < TRIES_MAX || m->link.c->one_of_several, "a batch is refused for ever");
+}
+
+/* ---- the id, the epoch and the leader ---- */
+
+/* Records that may be stored twice get new numbers, so the history still demands that each number is stored once. */
+static void begin_epoch(struct producer *m, int16_t epoch)
+{
+    m->epoch = epoch;
+    m->sequence = 0;
+    for (struct batch *b = m->first; b; b = b->next) {
+        if (m->may_repeat)
+            batch_assign_numbers(b);
+        b->overtaken = false;
+        b->sequence = m->sequence;
+        m->sequence += b->n;
+    }
+    m->needs_epoch = m->may_repeat = false;
+    m->link.c->tally.new_epochs += epoch > 0;
 }
 
 static void id_done(struct wire_request *ask)
@@ -127,56 +135,101 @@ static void id_done(struct wire_request *ask)
     struct producer *m = ask->arg;
     const struct InitProducerIdResponse *out = ask->out;
 
-    m->asking_id = false;
-    if (ask->err || out->error_code)
+    if (ask->err || react(m->link.c->s, IN_INIT_PRODUCER_ID, out->error_code) != REACT_NONE)
         return;
     m->id = out->producer_id;
-    m->epoch = out->producer_epoch;
     m->id_era = m->history->power_losses;
-    m->overtaken = false;
-    m->sequence = 0;
-    for (struct batch *b = m->first; b; b = b->next) {
-        b->sequence = m->sequence;
-        m->sequence += b->n;
-    }
+    m->is_known = false;
+    begin_epoch(m, out->producer_epoch);
     m->link.c->tally.new_ids++;
 }
 
 static void send_id_request(struct producer *m)
 {
-    struct InitProducerIdRequest *in = wire_in(&m->ask_id, API_InitProducerId);
+    struct InitProducerIdRequest *in = wire_in(&m->ask, API_InitProducerId);
 
     in->transactional_id = SLICE_NULL;
-    m->asking_id = wire_send(&m->link.wire, &m->ask_id, 4, in);
+    m->ask.done = id_done;
+    (void)wire_send(&m->link.wire, &m->ask, 4, in);
+}
+
+static void note_leader(struct producer *m, int32_t leader, int32_t epoch)
+{
+    if (leader <= 0 || epoch <= m->leader_epoch)
+        return;
+    m->leader = leader;
+    m->leader_epoch = epoch;
+}
+
+static void metadata_done(struct wire_request *ask)
+{
+    struct producer *m = ask->arg;
+    const struct MetadataResponse *out = ask->out;
+
+    if (ask->err)
+        return;
+    for (int32_t i = 0; i < out->topics.v[0].partitions.n; i++) {
+        const struct MetadataResponse_MetadataResponsePartition *p = &out->topics.v[0].partitions.v[i];
+
+        if (p->partition_index == m->history->partition)
+            note_leader(m, p->leader_id, p->leader_epoch);
+    }
+    m->needs_leader = false;
+    link_move(&m->link, m->leader);
+}
+
+static void send_metadata_request(struct producer *m)
+{
+    struct MetadataRequest *in = wire_in(&m->ask, API_Metadata);
+
+    PROTO_ARRAY_NEW(&m->ask.arena, MetadataRequest_MetadataRequestTopic, in->topics, 1);
+    in->topics.v[0].name = SLICE(m->history->topic);
+    in->allow_auto_topic_creation = false;
+    m->ask.done = metadata_done;
+    (void)wire_send(&m->link.wire, &m->ask, 9, in);
+}
+
+/* ---- what to send next ---- */
+
+static int count_in_flight(const struct producer *m)
+{
+    int n = 0;
+
+    for (const struct batch *b = m->first; b; b = b->next)
+        n += b->out;
+    return n;
+}
+
+static void send_batches(struct producer *m)
+{
+    const struct clients *c = m->link.c;
+    const bool is_drained = count_in_flight(m) == 0;
+
+    for (struct batch *b = m->first; b; b = b->next)
+        if (!b->out && (is_java(m) ? b == m->first : is_drained))
+            batch_send(b);
+    if (count_in_flight(m) < m->flight || (m->first && m->first->overtaken))
+        return;
+    for (uint64_t n = sim_below(c->s, c->to_goal && m->goal == 0 ? 1 : 3);
+         n > 0 && m->flight < PRODUCER_FLIGHT; n--)
+        batch_send(batch_new(m));
 }
 
 static void producer_ticked(struct link *l)
 {
     struct producer *m = container_of(l, struct producer, link);
-    bool out = false, again = false;
 
     link_tick(l, TICK_NS * l->c->slowness);
-    if (!topics_ready(l->c) || m->asking_id)
+    if (!topics_ready(l->c) || m->ask.wire || (m->needs_epoch && count_in_flight(m) > 0))
         return;
-    for (struct batch *b = m->first; b; b = b->next) {
-        out |= b->out;
-        again |= !b->out;
-    }
-    while (m->gives_up && !out && m->first)
-        batch_forget(m->first);
-    m->gives_up &= m->first != NULL;
-    if (m->idempotent && m->id < 0) {
-        if (!out)
-            send_id_request(m);
-        return;
-    }
-    if (again && out)
-        return;
-    for (struct batch *b = m->first; b && again; b = b->next)
-        batch_send(b);
-    for (uint64_t n = sim_below(l->c->s, l->c->to_goal && m->goal == 0 ? 1 : 3);
-         n > 0 && m->flight < PRODUCER_FLIGHT; n--)
-        batch_send(batch_new(m));
+    if (m->idempotent && m->id < 0)
+        send_id_request(m);
+    else if (l->c->brokers && (m->needs_leader || m->leader != l->server))
+        send_metadata_request(m);
+    else if (m->needs_epoch)
+        begin_epoch(m, (int16_t)(m->epoch + 1));
+    else
+        send_batches(m);
 }
 
 /* ---- responses ---- */
@@ -212,7 +265,11 @@ static void batch_stored(struct batch *b, int64_t base)
 
     if (m->goal > 0)
         m->goal--;
-    m->overtaken = b != m->first;
+    m->is_known |= b == m->first;
+    while (!is_java(m) && m->first != b && !m->first->out)
+        batch_forget(m->first);
+    for (struct batch *earlier = m->first; earlier != b; earlier = earlier->next)
+        earlier->overtaken = true;
     m->link.c->tally.answered++;
     /* with several replicas, only acks=all promises anything */
     for (int i = 0;
@@ -223,52 +280,64 @@ static void batch_stored(struct batch *b, int64_t base)
     batch_forget(b);
 }
 
-/* A deposed leader that doesn't know it yet lacks batches that the new leader has stored, and rejects the following ones. Nothing sent
- * on this connection is stored then, so the producer tries another broker. If the real leader has forgotten the producer, it keeps
- * rejecting, and the goal is never reached. */
-static void producer_try_other_broker(struct producer *m)
+/* True if docs/guarantees.md allows that the leader can't place this batch, although no earlier batch is unacknowledged. */
+static bool may_be_out_of_order(const struct batch *b)
 {
-    for (struct batch *b = m->first; b; b = b->next)
-        if (b->opens == m->link.wire.opens)
-            b->tries = 0;
-    link_move(&m->link, -1);
+    const struct producer *m = b->producer;
+
+    /* "Power is lost": the log may lack acknowledged batches. */
+    if (m->history->power_losses > m->id_era && !m->history->durable)
+        return true;
+    /* "A record can be stored twice": a later batch has overtaken a producer's first one, or the leader's disk has destroyed the batch. */
+    return (!m->is_known && (b->next || b->overtaken)) ||
+           bad_disks_was_damaged(m->link.c->injector, m->link.server, b->made_ns);
 }
 
-/* Handles a response that shows that the node doesn't know this producer's last batches. The valid causes: a power failure lost them; a
- * restarted node read Kafka's producer snapshot, which has only the last batch; or the first batch failed and later ones overtook it,
- * because the node, like Kafka, accepts any sequence from an unknown producer. */
-static void producer_handle_unknown_sequence(struct batch *b, int16_t code)
+static void handle_out_of_order(struct batch *b, int16_t code)
 {
     struct producer *m = b->producer;
+    const struct sim *s = m->link.c->s;
+    const enum error_place place = b->overtaken    ? IN_OVERTAKEN_PRODUCE
+                                   : b == m->first ? IN_PRODUCE
+                                                   : IN_LATER_PRODUCE;
+    const bool is_allowed = place == IN_LATER_PRODUCE || may_be_out_of_order(b);
 
-    if (b != m->first || b->power_losses != m->history->power_losses)
-        return; /* earlier batches failed and all are resent, or the response predates a crash */
-    m->gives_up = (b->next || m->overtaken) && (b->opens != m->link.wire.opens || b->sequence == 0);
-    if (m->link.c->brokers && !m->gives_up) {
-        producer_try_other_broker(m);
+    if (m->needs_epoch) /* an earlier batch has failed, and has left this gap */
         return;
-    }
-    SIM_CHECK(m->gives_up || (m->history->power_losses > m->id_era && !m->history->durable),
-              "%s-%d: number %u, sequence %d: error %d", m->history->topic, m->history->partition, b->number,
-              b->sequence, code);
-    m->id = -1;
+    const enum reaction reaction =
+        is_allowed ? reaction_look_up(library_of_seed(s), place, code) : react(s, place, code);
+
+    if (reaction == REACT_RETRY)
+        return;
+    if (reaction == REACT_FATAL) /* the application starts another producer */
+        m->id = -1;
+    if (!is_allowed)
+        m->wrongly_refused = b->number;
+    m->needs_epoch = true;
+    m->may_repeat = is_allowed;
 }
 
 static void batch_refused(struct batch *b, int16_t code)
 {
     struct producer *m = b->producer;
+    struct clients *c = m->link.c;
 
-    m->link.c->tally.refused++;
-    m->link.c->tally.too_early += code == err_wire(E_INVALID_TIMESTAMP);
-    if (code == err_wire(E_OUT_OF_ORDER_SEQUENCE_NUMBER) || code == err_wire(E_UNKNOWN_PRODUCER_ID))
-        producer_handle_unknown_sequence(b, code);
-    else
-        SIM_CHECK(is_retriable(m->link.c, code) || code == err_wire(E_UNKNOWN_TOPIC_OR_PARTITION) ||
-                      code == err_wire(E_REQUEST_TIMED_OUT) ||
-                      code == err_wire(E_INVALID_TIMESTAMP), /* see check_clock() */
-                  "%s-%d: produce failed with error %d", m->history->topic, m->history->partition, code);
-    b->out = false;
-    if (!m->idempotent)
+    c->tally.refused++;
+    if (m->idempotent && code == err_wire(E_OUT_OF_ORDER_SEQUENCE_NUMBER)) {
+        handle_out_of_order(b, code);
+        return;
+    }
+    const enum reaction reaction = react(c->s, IN_PRODUCE, code);
+
+    m->needs_leader |= reaction == REACT_FIND_NODE;
+    if (reaction ==
+        REACT_REPORT) { /* see check_clock(). Only a new epoch can close the gap in the sequence */
+        c->tally.too_early++;
+        m->needs_epoch = m->may_repeat = m->idempotent;
+    } else if (code != err_wire(E_UNKNOWN_TOPIC_OR_PARTITION) && code != err_wire(E_REQUEST_TIMED_OUT)) {
+        check_error_has_cause(c, code);
+    }
+    if (!m->idempotent || reaction == REACT_REPORT)
         batch_forget(b);
 }
 
@@ -276,7 +345,6 @@ static void batch_done(struct wire_request *a)
 {
     struct batch *b = a->arg;
     struct producer *m = b->producer;
-    const struct ProduceResponse *out = a->out;
 
     b->out = false;
     if (a->silent) {
@@ -288,16 +356,13 @@ static void batch_done(struct wire_request *a)
         if (!m->idempotent)
             batch_forget(b);
     } else {
-        const struct ProduceResponse_PartitionProduceResponse *p;
-        SIM_CHECK(out->responses.n == 1 && out->responses.v[0].partition_responses.n == 1,
-                  "the response has the wrong number of entries");
-        p = &out->responses.v[0].partition_responses.v[0];
+        const struct ProduceResponse_PartitionProduceResponse *p = wire_produce_result(a->out);
+
         SIM_CHECK(p->index == m->history->partition, "the response names another partition");
         sim_note(m->link.c->s, "%s-%d: %u is at %lld, error %d", m->history->topic, m->history->partition,
                  b->number, (long long)p->base_offset, p->error_code);
         check_clock(b, p);
-        if (p->error_code == err_wire(E_NOT_LEADER_OR_FOLLOWER))
-            link_move(&m->link, p->current_leader.leader_id);
+        note_leader(m, p->current_leader.leader_id, p->current_leader.leader_epoch);
         if (p->error_code)
             batch_refused(b, p->error_code);
         else
@@ -308,8 +373,7 @@ static void batch_done(struct wire_request *a)
 void producer_start(struct producer *m)
 {
     m->link.ticked = producer_ticked;
-    wire_request_init(&m->ask_id, m->link.c->io);
-    m->ask_id.done = id_done;
-    m->ask_id.arg = m;
+    wire_request_init(&m->ask, m->link.c->io);
+    m->ask.arg = m;
     link_dial(&m->link);
 }

@@ -9,7 +9,6 @@
 #include "proto/schema/Fetch.h"
 #include "proto/schema/InitProducerId.h"
 #include "proto/schema/Metadata.h"
-#include "proto/schema/Produce.h"
 #include "tests/sim/clients/caller.h"
 #include "tests/sim/node/weir_node.h"
 #include "tests/sim/scenario.h"
@@ -156,26 +155,14 @@ static struct slice value_of(char text[WORDS], int partition, int64_t offset)
 
 static void produce_to(struct world *w, int broker)
 {
-    struct ProduceRequest *in = caller_in(&w->client, API_Produce);
-    struct arena *a = &w->client.ask.arena;
+    struct ProduceRequest *in = wire_produce_in(&w->client.ask, -1, 5000);
     char text[WORDS];
 
-    *in = (struct ProduceRequest){.transactional_id = SLICE_NULL, .acks = -1, .timeout_ms = 5000};
-    PROTO_ARRAY_NEW(a, ProduceRequest_TopicProduceData, in->topic_data, w->partitions / EACH);
-    for (int t = 0; t < in->topic_data.n; t++) {
-        struct ProduceRequest_TopicProduceData *topic = &in->topic_data.v[t];
-
-        topic->name = topic_name(w, t);
-        PROTO_ARRAY_NEW(a, ProduceRequest_PartitionProduceData, topic->partition_data, EACH);
-        topic->partition_data.n = 0;
-        for (int i = t * EACH; i < (t + 1) * EACH; i++)
-            if (is_due(w, i, broker))
-                topic->partition_data.v[topic->partition_data.n++] =
-                    (struct ProduceRequest_PartitionProduceData){
-                        .index = i % EACH,
-                        .records = caller_batch(&w->client, w->producer_id, w->records,
-                                                value_of(text, i, w->records))};
-    }
+    for (int i = 0; i < w->partitions; i++)
+        if (is_due(w, i, broker))
+            wire_produce_add(
+                &w->client.ask, in, topic_name(w, i / EACH), i % EACH,
+                caller_batch(&w->client, w->producer_id, w->records, value_of(text, i, w->records)));
     const struct ProduceResponse *out = caller_request(&w->client, broker, 9, in);
     for (int t = 0; out && t < out->responses.n; t++) {
         for (int i = 0; i < out->responses.v[t].partition_responses.n; i++) {
@@ -184,7 +171,8 @@ static void produce_to(struct world *w, int broker)
 
             SIM_CHECK(p->error_code || p->base_offset == w->records, "record %d is at offset %lld",
                       w->records, (long long)p->base_offset);
-            view_of(w, out->responses.v[t].name, p->index)->done = !p->error_code;
+            view_of(w, out->responses.v[t].name, p->index)->done =
+                react(w->s, IN_PRODUCE, p->error_code) == REACT_NONE;
         }
     }
 }

@@ -184,24 +184,19 @@ static void new_id(struct member *m)
 }
 
 /* Returns true if the response can be used. Otherwise handles the error. */
-static bool handle_error_code(struct member *m, int16_t code)
+static bool handle_error_code(struct member *m, enum error_place place, int16_t code)
 {
-    if (code == 0) {
+    const enum reaction reaction = react(m->link.c->s, place, code);
+
+    if (reaction == REACT_NONE)
         m->responded_at = loop_now(m->link.c->loop);
-        return true;
-    }
-    if (IS(code, E_NOT_COORDINATOR) || IS(code, E_COORDINATOR_NOT_AVAILABLE))
+    else if (reaction == REACT_FIND_NODE)
         m->found = false;
-    else if (IS(code, E_UNKNOWN_MEMBER_ID))
+    else if (reaction == REACT_NEW_MEMBER)
         new_id(m);
-    else if (IS(code, E_ILLEGAL_GENERATION) || IS(code, E_REBALANCE_IN_PROGRESS) ||
-             IS(code, E_FENCED_MEMBER_EPOCH))
+    else if (reaction == REACT_REJOIN)
         leave_assignment(m);
-    else
-        SIM_CHECK(IS(code, E_COORDINATOR_LOAD_IN_PROGRESS) || IS(code, E_STALE_MEMBER_EPOCH) ||
-                      IS(code, E_UNKNOWN_TOPIC_OR_PARTITION),
-                  "group %s: API %d failed with error %d", names[m->group], m->ask.api->key, code);
-    return false;
+    return reaction == REACT_NONE;
 }
 
 /* ---- requests ---- */
@@ -387,10 +382,8 @@ static void ticked(struct link *l)
 
 static void found(struct member *m, const struct FindCoordinatorResponse *r)
 {
-    if (r->error_code) {
-        SIM_CHECK(IS(r->error_code, E_COORDINATOR_NOT_AVAILABLE), "FindCoordinator: error %d", r->error_code);
+    if (react(m->link.c->s, IN_FIND_COORDINATOR, r->error_code) != REACT_NONE)
         return;
-    }
     m->found = r->node_id == m->link.server;
     if (!m->found)
         link_move(&m->link, r->node_id);
@@ -404,7 +397,7 @@ static void joined(struct member *m, const struct JoinGroupResponse *r)
         m->who = ++m->all->next_who;
         id_copy(m->id, r->member_id);
     }
-    if (IS(r->error_code, E_MEMBER_ID_REQUIRED) || !handle_error_code(m, r->error_code))
+    if (!handle_error_code(m, IN_JOIN_GROUP, r->error_code))
         return;
     if (m->epoch != r->generation_id)
         changed(m);
@@ -414,7 +407,7 @@ static void joined(struct member *m, const struct JoinGroupResponse *r)
 
 static void synced(struct member *m, const struct SyncGroupResponse *r)
 {
-    if (!handle_error_code(m, r->error_code))
+    if (!handle_error_code(m, IN_SYNC_GROUP, r->error_code))
         return;
     m->joined = true;
     m->all->tally.joined++;
@@ -426,7 +419,7 @@ static void consumer_answered(struct member *m, const struct ConsumerGroupHeartb
 {
     bool now[PARTS_MAX], loses = false;
 
-    if (!handle_error_code(m, r->error_code))
+    if (!handle_error_code(m, IN_GROUP_HEARTBEAT, r->error_code))
         return;
     m->heartbeat_at = m->responded_at;
     if (m->leaving) {
@@ -466,7 +459,7 @@ static void committed(struct member *m, const struct OffsetCommitResponse *r)
         int p = r->topics.v[0].partitions.v[i].partition_index;
         int16_t code = r->topics.v[0].partitions.v[i].error_code;
         if (code) {
-            (void)handle_error_code(m, code);
+            (void)handle_error_code(m, m->group == CLASSIC ? IN_CLASSIC_COMMIT : IN_CONSUMER_COMMIT, code);
             return;
         }
         confirmed(m, p, m->at[p] + 1);
@@ -478,7 +471,7 @@ static void fetched(struct member *m, const struct OffsetFetchResponse *r)
     int64_t returned[PARTS_MAX] = {0}; /* 0 if no offset is committed */
     const struct OffsetFetchResponse_OffsetFetchResponseGroup *g = &r->groups.v[0];
 
-    if (!handle_error_code(m, g->error_code))
+    if (!handle_error_code(m, IN_OFFSET_FETCH, g->error_code))
         return;
     m->all->tally.fetches++;
     for (int32_t i = 0; g->topics.n == 1 && i < g->topics.v[0].partitions.n; i++)
@@ -506,10 +499,10 @@ static void answered(struct wire_request *a)
         synced(m, a->out);
         break;
     case API_Heartbeat:
-        (void)handle_error_code(m, ((const struct HeartbeatResponse *)a->out)->error_code);
+        (void)handle_error_code(m, IN_HEARTBEAT, ((const struct HeartbeatResponse *)a->out)->error_code);
         break;
     case API_LeaveGroup:
-        if (handle_error_code(m, ((const struct LeaveGroupResponse *)a->out)->error_code)) {
+        if (handle_error_code(m, IN_HEARTBEAT, ((const struct LeaveGroupResponse *)a->out)->error_code)) {
             m->all->tally.left++;
             new_id(m);
         }

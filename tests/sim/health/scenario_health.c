@@ -1,7 +1,6 @@
 /* A healthy cluster with the default timeouts takes records with acks=all, and each broker leads a partition. Then one broker's disk fills or
  * hangs, or the other brokers can't reach it. It must give way in time, and stay out of the way until the fault ends. In other seeds all
  * disks fill or become slow, and no partition may go back and forth. */
-#include "proto/schema/Produce.h"
 #include "tests/sim/clients/caller.h"
 #include "tests/sim/damage/newest_metadata.h"
 #include "tests/sim/node/faults.h"
@@ -61,20 +60,10 @@ static void write_records(struct caller *c)
     if (x == x->w->writers)
         caller_create_topic(c, TOPIC, x->w->n, REPLICAS, "min.insync.replicas=2");
     for (;; caller_sleep(c, WRITE_EVERY_MS * NS_PER_MS)) {
-        struct ProduceRequest *in = caller_in(c, API_Produce);
-        struct ProduceRequest_TopicProduceData *topic;
-        const struct ProduceResponse *out;
+        struct ProduceRequest *in = wire_produce_in(&c->ask, -1, 5000);
 
-        in->acks = -1;
-        in->timeout_ms = 5000;
-        PROTO_ARRAY_NEW(&c->ask.arena, ProduceRequest_TopicProduceData, in->topic_data, 1);
-        topic = in->topic_data.v;
-        topic->name = SLICE(TOPIC);
-        PROTO_ARRAY_NEW(&c->ask.arena, ProduceRequest_PartitionProduceData, topic->partition_data, 1);
-        topic->partition_data.v[0].index = x->partition;
-        topic->partition_data.v[0].records = caller_batch(c, -1, -1, SLICE("an order"));
-        out = caller_request(c, x->node, 9, in);
-        if (out && !out->responses.v[0].partition_responses.v[0].error_code) {
+        wire_produce_add(&c->ask, in, SLICE(TOPIC), x->partition, caller_batch(c, -1, -1, SLICE("an order")));
+        if (caller_produce(c, x->node, 9, in) >= 0) {
             note_gap(x->w, x->partition);
             x->w->acknowledged_ns[x->partition] = sim_now(c->s);
         }

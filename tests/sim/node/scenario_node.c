@@ -216,6 +216,7 @@ static void report_tallies(const struct clients_tally *t)
     tally_add(TALLY_node_batches_retried, t->retried);
     tally_add(TALLY_node_batches_refused, t->refused);
     tally_add(TALLY_node_new_producer_ids, t->new_ids);
+    tally_add(TALLY_node_new_producer_epochs, t->new_epochs);
     tally_add(TALLY_node_fetches, t->fetched);
     tally_add(TALLY_node_fetches_waited, t->waited);
     tally_add(TALLY_node_records_read, t->records);

@@ -6,8 +6,8 @@
 #include "proto/schema/DescribeConfigs.h"
 #include "proto/schema/Fetch.h"
 #include "proto/schema/Metadata.h"
-#include "proto/schema/Produce.h"
 #include "tests/sim/clients/pipeline.h"
+#include "tests/sim/clients/produce_request.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/tally.h"
 #include "weir_node.h"
@@ -67,24 +67,11 @@ static void *create_wide(struct wire_request *a)
 
 static void *produce(struct sender *c, struct wire_request *a)
 {
-    struct ProduceRequest *in = wire_in(a, API_Produce);
+    struct ProduceRequest *in = wire_produce_in(a, (int16_t)((int)sim_below(c->s, 3) - 1), 1000);
     size_t len = sim_below(c->s, VALUE_MAX);
     struct batch_record record = {.value = slice_of(arena_alloc(&a->arena, len + 1), len)};
-    struct batch_spec spec;
-    struct bytes bytes;
 
-    batch_spec_init(&spec);
-    spec.v = &record;
-    spec.n = 1;
-    bytes_init(&bytes, a->arena.heap);
-    batch_build(NULL, &spec, &bytes);
-    in->acks = (int16_t)((int)sim_below(c->s, 3) - 1);
-    in->timeout_ms = 1000;
-    PROTO_ARRAY_NEW(&a->arena, ProduceRequest_TopicProduceData, in->topic_data, 1);
-    in->topic_data.v[0].name = SLICE("records");
-    PROTO_ARRAY_NEW(&a->arena, ProduceRequest_PartitionProduceData, in->topic_data.v[0].partition_data, 1);
-    in->topic_data.v[0].partition_data.v[0].records = arena_copy(&a->arena, bytes_slice(&bytes));
-    bytes_drop(&bytes);
+    wire_produce_add(a, in, SLICE("records"), 0, wire_batch(&a->arena, NULL, &record, 1));
     return in;
 }
 

@@ -8,7 +8,6 @@
 #include "proto/schema/InitProducerId.h"
 #include "proto/schema/ListOffsets.h"
 #include "proto/schema/NodeStatus.h"
-#include "proto/schema/Produce.h"
 #include "proto/schema/Scrub.h"
 #include "proto/scrub_codes.h"
 #include "tests/sim/clients/caller.h"
@@ -116,46 +115,41 @@ static struct batch_record draw_record(const struct pair *p, struct arena *a)
     return r;
 }
 
+/* The producer is Java's, because librdkafka lacks transaction.version 2. An error may be fatal to a transaction whose state the faults
+ * have destroyed (docs/guarantees.md, "Records can be lost"). */
+static bool has_failed(const struct pair *p, enum error_place place, int16_t code)
+{
+    if (code && place != IN_PRODUCE && ledger_has_lost_transaction(p->all->ledger, p->partition))
+        return true;
+    return react_as(LIBRARY_JAVA, place, code) != REACT_NONE;
+}
+
 /* Sends one batch, once. commit: of its transaction, or NULL. Returns true if it was acknowledged. */
 static bool produce(struct pair *p, const enum commit *commit)
 {
     struct caller *c = &p->producer;
     int leader = p->leader ? p->leader : await_leader(c, partition_of(p));
-    struct ProduceRequest *in = caller_in(c, API_Produce);
+    struct ProduceRequest *in = wire_produce_in(&c->ask, -1, TIMEOUT_MS);
+    const struct batch_sender from = {p->producer_id, p->producer_epoch, p->sequence, .transactional = true};
+    const struct slice topic = SLICE(partition_of(p)->name.topic);
+    const int n = 1 + below(p->all, RECORDS_MAX);
     struct batch_record records[RECORDS_MAX];
-    struct batch_spec spec;
-    struct bytes batch;
 
-    batch_spec_init(&spec);
-    spec.v = records;
-    spec.n = 1 + below(p->all, RECORDS_MAX);
-    for (int i = 0; i < spec.n; i++)
+    for (int i = 0; i < n; i++)
         records[i] = draw_record(p, &p->all->arena);
-    in->transactional_id = commit ? SLICE(partition_of(p)->name.topic) : SLICE_NULL;
     if (commit) {
-        spec.attributes = BATCH_TRANSACTIONAL;
-        spec.producer_id = p->producer_id;
-        spec.producer_epoch = p->producer_epoch;
-        spec.base_sequence = p->sequence;
-        p->sequence += spec.n;
+        in->transactional_id = topic;
+        p->sequence += n;
     }
-    bytes_init(&batch, io_heap(c->io));
-    batch_build(NULL, &spec, &batch);
-    in->acks = -1;
-    in->timeout_ms = TIMEOUT_MS;
-    PROTO_ARRAY_NEW(&c->ask.arena, ProduceRequest_TopicProduceData, in->topic_data, 1);
-    in->topic_data.v[0].name = SLICE(partition_of(p)->name.topic);
-    PROTO_ARRAY_NEW(&c->ask.arena, ProduceRequest_PartitionProduceData, in->topic_data.v[0].partition_data,
-                    1);
-    in->topic_data.v[0].partition_data.v[0].records = bytes_slice(&batch);
-    const struct ProduceResponse *out = request(c, leader, 12, in);
+    wire_produce_add(&c->ask, in, topic, 0, wire_batch(&c->ask.arena, commit ? &from : NULL, records, n));
+    const struct ProduceResponse_PartitionProduceResponse *out =
+        wire_produce_result(request(c, leader, 12, in));
 
-    bytes_drop(&batch);
-    p->leader = out && !out->responses.v[0].partition_responses.v[0].error_code ? leader : 0;
+    p->leader = has_failed(p, commit ? IN_TXN_PRODUCE : IN_PRODUCE, out->error_code) ? 0 : leader;
     if (!p->leader)
         return false;
-    p->end = out->responses.v[0].partition_responses.v[0].base_offset;
-    for (int i = 0; i < spec.n; i++)
+    p->end = out->base_offset;
+    for (int i = 0; i < n; i++)
         ledger_note_acknowledged(p->all->ledger, p->partition, leader,
                                  &(struct record){.offset = p->end++, .value = records[i].value}, commit);
     return true;
@@ -177,7 +171,7 @@ static bool init_producer(struct pair *p)
     in->transactional_id = SLICE(partition_of(p)->name.topic);
     in->transaction_timeout_ms = 5000;
     out = request(&p->producer, node, 5, in);
-    if (!out || out->error_code)
+    if (!out || has_failed(p, IN_INIT_PRODUCER_ID, out->error_code))
         return false;
     p->producer_id = out->producer_id;
     p->producer_epoch = out->producer_epoch;
@@ -204,7 +198,7 @@ static bool write_transaction(struct pair *p)
     in->producer_epoch = p->producer_epoch;
     in->committed = *commit == COMMIT_REQUESTED;
     out = request(&p->producer, node, 5, in);
-    if (!out || out->error_code)
+    if (!out || has_failed(p, IN_END_TXN, out->error_code))
         return false;
     if (*commit == COMMIT_REQUESTED)
         *commit = COMMIT_ACKNOWLEDGED;
@@ -256,7 +250,7 @@ static int64_t find_log_start(struct pair *p)
                         1);
         in->topics.v[0].partitions.v[0].timestamp = EARLIEST;
         out = request(c, leader, 7, in);
-        if (out && !out->topics.v[0].partitions.v[0].error_code)
+        if (out && react(c->s, IN_LIST_OFFSETS, out->topics.v[0].partitions.v[0].error_code) == REACT_NONE)
             return out->topics.v[0].partitions.v[0].offset;
     }
 }
@@ -287,7 +281,7 @@ static int64_t consume(struct pair *p, int64_t offset, bool read_committed)
         return ledger_check_fetched(p->all->ledger, p->partition, &f);
     sim_note(c->s, "%s: a fetch at %lld from node %d fails with error %d", partition_of(p)->folder + 1,
              (long long)offset, f.node, f.data->error_code);
-    return f.data->error_code == err_wire(E_OFFSET_OUT_OF_RANGE) ? -1 : offset;
+    return react(c->s, IN_FETCH, f.data->error_code) == REACT_RESET ? -1 : offset;
 }
 
 static void run_consumer(struct caller *c)

@@ -76,17 +76,12 @@ static bool send_heartbeat(struct share_clients *all, struct caller *c, struct m
         in->subscribed_topic_names.n = QUEUES;
     }
     const struct ShareGroupHeartbeatResponse *out = caller_request(c, node, 1, in);
+    const enum reaction reaction = out ? react(c->s, IN_GROUP_HEARTBEAT, out->error_code) : REACT_FIND_NODE;
 
-    if (!out || out->error_code == err_wire(E_NOT_COORDINATOR) ||
-        out->error_code == err_wire(E_COORDINATOR_NOT_AVAILABLE) ||
-        out->error_code == err_wire(E_COORDINATOR_LOAD_IN_PROGRESS))
-        return false;
-    if (out->error_code == err_wire(E_UNKNOWN_MEMBER_ID) ||
-        out->error_code == err_wire(E_FENCED_MEMBER_EPOCH)) {
+    if (reaction == REACT_REJOIN)
         *epoch = EPOCH_OPEN;
+    if (reaction != REACT_NONE)
         return false;
-    }
-    SIM_CHECK(!out->error_code, "ShareGroupHeartbeat failed with error %d", out->error_code);
     *epoch = out->member_epoch;
     if (!out->assignment)
         return true;
@@ -136,12 +131,8 @@ static void forget_session(struct session *s)
 /* Returns false if the request has failed as a whole. */
 static bool advance_session(struct session *s, int16_t error)
 {
-    SIM_CHECK(!error || error == err_wire(E_NETWORK_EXCEPTION) ||
-                  error == err_wire(E_SHARE_SESSION_NOT_FOUND) ||
-                  error == err_wire(E_INVALID_SHARE_SESSION_EPOCH),
-              "a request of a share session failed with error %d", error);
     s->epoch++;
-    if (error)
+    if (react(s->c->s, IN_SESSION, error) == REACT_RESET)
         forget_session(s);
     return !error;
 }
@@ -319,7 +310,7 @@ static void receive_partition(struct session *s, struct session_partition *p,
         .ledger = p->ledger, .member = s->member->number, .node = s->node, .fetched_at = s->sent_at};
 
     finish_acks(s, p, data->acknowledge_error_code);
-    if (data->error_code) {
+    if (react(s->c->s, IN_SHARE_FETCH, data->error_code) != REACT_NONE) {
         sim_note(s->c->s, "member %d: node %d refuses a partition with error %d", d.member, d.node,
                  data->error_code);
         p->retry_at = sim_now(s->c->s) + (int64_t)sim_below(s->c->s, 3 * NS_PER_S);

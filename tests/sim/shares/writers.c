@@ -2,7 +2,6 @@
 #include "proto/schema/DeleteRecords.h"
 #include "proto/schema/DeleteTopics.h"
 #include "proto/schema/IncrementalAlterConfigs.h"
-#include "proto/schema/Produce.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/tally.h"
 #include <stdio.h>
@@ -73,43 +72,25 @@ static struct slice random_batch(struct caller *c)
     struct batch_record records[BATCH_MAX];
     uint64_t keys[BATCH_MAX], values[BATCH_MAX];
     bool reuses_all_keys = one_in(c, 2);
-    struct batch_spec spec;
-    struct bytes bytes;
+    const int n = 1 + (int)sim_below(c->s, BATCH_MAX);
 
-    batch_spec_init(&spec);
-    spec.v = records;
-    spec.n = 1 + (int)sim_below(c->s, BATCH_MAX);
-    for (int i = 0; i < spec.n; i++) {
+    for (int i = 0; i < n; i++) {
         values[i] = sim_random(c->s);
         keys[i] = reuses_all_keys || one_in(c, 2) ? values[i] % REUSED_KEYS : values[i];
         records[i] = (struct batch_record){.timestamp = io_wall_ms(c->io),
                                            .key = slice_of(&keys[i], sizeof(keys[i])),
                                            .value = slice_of(&values[i], sizeof(values[i]))};
     }
-    bytes_init(&bytes, io_heap(c->io));
-    batch_build(NULL, &spec, &bytes);
-    struct slice batch = arena_copy(&c->ask.arena, bytes_slice(&bytes));
-    bytes_drop(&bytes);
-    return batch;
+    return wire_batch(&c->ask.arena, NULL, records, n);
 }
 
 /* Returns the offset of the batch; -1: it may not have been written. */
 static int64_t write_batch(struct caller *c, int node, const char *topic)
 {
-    struct ProduceRequest *in = caller_in(c, API_Produce);
+    struct ProduceRequest *in = wire_produce_in(&c->ask, -1, TIMEOUT_MS);
 
-    in->acks = -1;
-    in->timeout_ms = TIMEOUT_MS;
-    PROTO_ARRAY_NEW(&c->ask.arena, ProduceRequest_TopicProduceData, in->topic_data, 1);
-    in->topic_data.v[0].name = SLICE(topic);
-    PROTO_ARRAY_NEW(&c->ask.arena, ProduceRequest_PartitionProduceData, in->topic_data.v[0].partition_data,
-                    1);
-    in->topic_data.v[0].partition_data.v[0].records = random_batch(c);
-    const struct ProduceResponse *out = caller_request(c, node, 12, in);
-
-    if (!out || out->responses.v[0].partition_responses.v[0].error_code)
-        return -1;
-    return out->responses.v[0].partition_responses.v[0].base_offset;
+    wire_produce_add(&c->ask, in, SLICE(topic), 0, random_batch(c));
+    return caller_produce(c, node, 12, in);
 }
 
 static void delete_records(struct share_clients *all, struct caller *c, int node, const char *topic,

@@ -9,15 +9,12 @@
 #include "proto/schema/Fetch.h"
 #include "proto/schema/InitProducerId.h"
 #include "proto/schema/OffsetFetch.h"
-#include "proto/schema/Produce.h"
 #include "proto/schema/TxnOffsetCommit.h"
 #include "tests/sim/scenario.h"
 #include <stdlib.h>
 
 enum { TIMEOUT_MS = 15000, SHORT_TIMEOUT_MS = 200, ITEM_BYTES = 8 };
 const char *const topic_names[TOPICS] = {"made", "copied"};
-
-#define IS(code, err) ((code) == err_wire(err))
 
 /* ---- records ---- */
 
@@ -108,10 +105,7 @@ void committed_read(struct caller *c, const struct bad_disks *j, enum topic topi
                 caller_sleep(c, 200 * NS_PER_MS);
             return;
         }
-        /* a deposed leader that doesn't know it yet may lack records that were read elsewhere */
-        SIM_CHECK(IS(p->error_code, E_NOT_LEADER_OR_FOLLOWER) || IS(p->error_code, E_OFFSET_OUT_OF_RANGE) ||
-                      IS(p->error_code, E_UNKNOWN_TOPIC_OR_PARTITION) ||
-                      IS(p->error_code, E_KAFKA_STORAGE_ERROR) || IS(p->error_code, E_OFFSET_NOT_AVAILABLE),
+        SIM_CHECK(reaction_is_retry(react(c->s, IN_FETCH, p->error_code)),
                   "%s-%d: a fetch from %lld failed with error %d", topic_names[topic], part,
                   (long long)*position, p->error_code);
         caller_sleep(c, 50 * NS_PER_MS);
@@ -120,34 +114,29 @@ void committed_read(struct caller *c, const struct bad_disks *j, enum topic topi
 
 /* ---- a transactional producer ---- */
 
-static void forget_coordinator(struct txn_producer *p, int16_t code)
+static enum reaction txn_react(const struct txn_producer *p, enum error_place place, int16_t code)
 {
-    if (IS(code, E_NOT_COORDINATOR) || IS(code, E_COORDINATOR_NOT_AVAILABLE))
+    if (p->v2) /* librdkafka lacks transaction.version 2 */
+        return react_as(LIBRARY_JAVA, place, code);
+    /* A delayed EndTxn may have ended this transaction (docs/guarantees.md, "As in Kafka"). */
+    if (p->has_repeated_end && place & IN_TXN_STEP && code == err_wire(E_INVALID_TXN_STATE))
+        return REACT_FENCED;
+    return react(p->c->s, place, code);
+}
+
+/* Returns true, after a pause, if the request to the transaction's coordinator must be sent again. */
+static bool await_retry(struct txn_producer *p, enum reaction reaction)
+{
+    if (reaction == REACT_FIND_NODE)
         p->coordinator = 0;
+    if (reaction_is_retry(reaction))
+        caller_sleep(p->c, 20 * NS_PER_MS);
+    return reaction_is_retry(reaction);
 }
 
-/* True if the error is temporary, so that the client sends the same request again. */
-static bool is_retriable(int16_t code)
+static enum step_result result_of(enum reaction reaction)
 {
-    return IS(code, E_NOT_COORDINATOR) || IS(code, E_COORDINATOR_NOT_AVAILABLE) ||
-           IS(code, E_COORDINATOR_LOAD_IN_PROGRESS) || IS(code, E_CONCURRENT_TRANSACTIONS) ||
-           IS(code, E_UNKNOWN_TOPIC_OR_PARTITION) || IS(code, E_NOT_LEADER_OR_FOLLOWER) ||
-           IS(code, E_NOT_ENOUGH_REPLICAS) || IS(code, E_NOT_ENOUGH_REPLICAS_AFTER_APPEND) ||
-           IS(code, E_REQUEST_TIMED_OUT) || IS(code, E_KAFKA_STORAGE_ERROR) || IS(code, E_NETWORK_EXCEPTION);
-}
-
-static enum step_result result_of_error(struct txn_producer *p, const char *what, int16_t code)
-{
-    if (!code)
-        return STEP_OK;
-    if (IS(code, E_PRODUCER_FENCED) || IS(code, E_INVALID_PRODUCER_EPOCH) ||
-        IS(code, E_INVALID_PRODUCER_ID_MAPPING))
-        return STEP_REINIT;
-    SIM_CHECK(IS(code, E_TRANSACTION_ABORTABLE) || IS(code, E_INVALID_TXN_STATE) ||
-                  IS(code, E_OUT_OF_ORDER_SEQUENCE_NUMBER),
-              "%s of producer %lld, epoch %d, failed with error %d", what, (long long)p->producer_id,
-              p->epoch, code);
-    return STEP_ABORT;
+    return reaction == REACT_NONE ? STEP_OK : reaction == REACT_FENCED ? STEP_REINIT : STEP_ABORT;
 }
 
 static int coordinator(struct txn_producer *p)
@@ -155,11 +144,6 @@ static int coordinator(struct txn_producer *p)
     if (!p->coordinator)
         p->coordinator = caller_coordinator(p->c, 1, p->id);
     return p->coordinator;
-}
-
-static void on_no_response(struct txn_producer *p)
-{
-    p->coordinator = 0;
 }
 
 static void begin_epoch(struct txn_producer *p, int64_t producer_id, int16_t epoch)
@@ -179,19 +163,12 @@ void txn_producer_begin(struct txn_producer *p)
         in->transactional_id = SLICE(p->id);
         in->transaction_timeout_ms = TIMEOUT_MS;
         out = caller_request(p->c, node, p->v2 ? 5 : 4, in);
-        if (!out) {
-            on_no_response(p);
-            continue;
-        }
-        if (!out->error_code) {
+        if (!await_retry(p, out ? txn_react(p, IN_INIT_PRODUCER_ID, out->error_code) : REACT_FIND_NODE)) {
             begin_epoch(p, out->producer_id, out->producer_epoch);
             memset(p->added, 0, sizeof(p->added));
             p->open = false;
             return;
         }
-        SIM_CHECK(is_retriable(out->error_code), "InitProducerId failed with error %d", out->error_code);
-        forget_coordinator(p, out->error_code);
-        caller_sleep(p->c, 20 * NS_PER_MS);
     }
 }
 
@@ -202,7 +179,7 @@ static enum step_result partition_add(struct txn_producer *p, enum topic topic, 
         struct AddPartitionsToTxnRequest *in = caller_in(p->c, API_AddPartitionsToTxn);
         struct arena *a = &p->c->ask.arena;
         const struct AddPartitionsToTxnResponse *out;
-        int16_t code;
+        enum reaction reaction = REACT_FIND_NODE;
 
         in->v3_and_below_transactional_id = SLICE(p->id);
         in->v3_and_below_producer_id = p->producer_id;
@@ -214,18 +191,13 @@ static enum step_result partition_add(struct txn_producer *p, enum topic topic, 
         in->v3_and_below_topics.v[0].partitions.n = 1;
         p->open = true;
         out = caller_request(p->c, node, 3, in);
-        if (!out) {
-            on_no_response(p);
-            continue;
-        }
-        code = out->results_by_topic_v3_and_below.v[0].results_by_partition.v[0].partition_error_code;
-        if (is_retriable(code)) {
-            forget_coordinator(p, code);
-            caller_sleep(p->c, 20 * NS_PER_MS);
-            continue;
-        }
-        p->added[topic][part] = !code;
-        return result_of_error(p, "AddPartitionsToTxn", code);
+        if (out)
+            reaction = txn_react(
+                p, IN_ADD_PARTITIONS,
+                out->results_by_topic_v3_and_below.v[0].results_by_partition.v[0].partition_error_code);
+        p->added[topic][part] = reaction == REACT_NONE;
+        if (!await_retry(p, reaction))
+            return result_of(reaction);
     }
 }
 
@@ -233,11 +205,9 @@ static struct slice batch_of(struct txn_producer *p, enum topic topic, int part,
 {
     struct arena *a = &p->c->ask.arena;
     struct batch_record records[READ_MAX] = {0};
-    struct batch_spec spec;
-    struct bytes bytes;
-    struct slice out;
+    const struct batch_sender from = {p->producer_id, p->epoch, p->sequence[topic][part],
+                                      .transactional = true};
 
-    batch_spec_init(&spec);
     for (int i = 0; i < n; i++) {
         records[i].value = slice_of(arena_alloc(a, ITEM_BYTES), ITEM_BYTES);
         item_write(v[i], records[i].value.p);
@@ -245,17 +215,7 @@ static struct slice batch_of(struct txn_producer *p, enum topic topic, int part,
             records[i].key = records[i].value;
         records[i].timestamp = io_wall_ms(p->c->io);
     }
-    spec.v = records;
-    spec.n = n;
-    spec.attributes = BATCH_TRANSACTIONAL;
-    spec.producer_id = p->producer_id;
-    spec.producer_epoch = p->epoch;
-    spec.base_sequence = p->sequence[topic][part];
-    bytes_init(&bytes, io_heap(p->c->io));
-    batch_build(NULL, &spec, &bytes);
-    out = arena_copy(a, bytes_slice(&bytes));
-    bytes_drop(&bytes);
-    return out;
+    return wire_batch(a, &from, records, n);
 }
 
 enum step_result txn_producer_send(struct txn_producer *p, enum topic topic, int part, const struct item *v,
@@ -273,32 +233,27 @@ enum step_result txn_producer_send(struct txn_producer *p, enum topic topic, int
 
         if (!p->leader[topic][part])
             p->leader[topic][part] = caller_leader(p->c, topic_names[topic], part);
-        in = caller_in(p->c, API_Produce);
+        in = wire_produce_in(&p->c->ask, -1, 5000);
         in->transactional_id = SLICE(p->id);
-        in->acks = -1;
-        in->timeout_ms = 5000;
-        PROTO_ARRAY_NEW(&p->c->ask.arena, ProduceRequest_TopicProduceData, in->topic_data, 1);
-        in->topic_data.v[0].name = SLICE(topic_names[topic]);
-        PROTO_ARRAY_NEW(&p->c->ask.arena, ProduceRequest_PartitionProduceData,
-                        in->topic_data.v[0].partition_data, 1);
-        in->topic_data.v[0].partition_data.v[0].index = part;
-        in->topic_data.v[0].partition_data.v[0].records = batch_of(p, topic, part, v, n);
+        wire_produce_add(&p->c->ask, in, SLICE(topic_names[topic]), part, batch_of(p, topic, part, v, n));
         p->c->ask.timeout = p->gives_up && sim_below(p->c->s, 2) ? SHORT_TIMEOUT_MS * NS_PER_MS : 0;
         out = caller_request(p->c, p->leader[topic][part], p->v2 ? 12 : 11, in);
         p->c->ask.timeout = 0;
         if (!out && p->gives_up && sim_below(p->c->s, 2) == 0)
             return STEP_ABORT; /* abandons the batch, which may still arrive after the transaction has ended */
-        code = out ? out->responses.v[0].partition_responses.v[0].error_code
-                   : err_wire(E_NOT_LEADER_OR_FOLLOWER);
+        code = wire_produce_result(out)->error_code;
         sim_note(p->c->s, "%s, producer %lld epoch %d: %d records to %s-%d, error %d", p->id,
                  (long long)p->producer_id, p->epoch, n, topic_names[topic], part, code);
+        const enum reaction reaction = txn_react(p, IN_TXN_PRODUCE, code);
+
         if (!code)
-            p->offset = out->responses.v[0].partition_responses.v[0].base_offset;
-        if (!is_retriable(code)) {
+            p->offset = wire_produce_result(out)->base_offset;
+        if (!reaction_is_retry(reaction)) {
             p->sequence[topic][part] += n;
-            return result_of_error(p, "Produce", code);
+            return result_of(reaction);
         }
-        p->leader[topic][part] = 0;
+        if (reaction == REACT_FIND_NODE)
+            p->leader[topic][part] = 0;
         caller_sleep(p->c, 30 * NS_PER_MS);
     }
 }
@@ -317,21 +272,17 @@ enum step_result txn_producer_end(struct txn_producer *p, bool commit)
         out = caller_request(p->c, node, p->v2 ? 5 : 4, in);
         sim_note(p->c->s, "%s, producer %lld epoch %d: %s, error %d", p->id, (long long)p->producer_id,
                  p->epoch, commit ? "commit" : "abort", out ? out->error_code : -1);
-        if (!out) {
-            on_no_response(p);
+        const enum reaction reaction = out ? txn_react(p, IN_END_TXN, out->error_code) : REACT_FIND_NODE;
+
+        p->has_repeated_end |= !out;
+        if (await_retry(p, reaction))
             continue;
-        }
-        if (is_retriable(out->error_code)) {
-            forget_coordinator(p, out->error_code);
-            caller_sleep(p->c, 20 * NS_PER_MS);
-            continue;
-        }
         if (!out->error_code && p->v2)
             begin_epoch(p, out->producer_id, out->producer_epoch);
         if (!out->error_code)
             memset(p->added, 0, sizeof(p->added));
         p->open = out->error_code != 0;
-        return result_of_error(p, "EndTxn", out->error_code);
+        return result_of(reaction);
     }
 }
 
@@ -362,17 +313,17 @@ void offsets_read(struct caller *c, const char *group, int64_t position[PARTS])
         out = caller_request(c, node, 8, in);
         node = 0;
         g = out ? &out->groups.v[0] : NULL;
-        SIM_CHECK(!g || !g->error_code || is_retriable(g->error_code), "OffsetFetch: error %d",
-                  g->error_code);
-        for (int i = 0; g && !g->error_code && i < PARTS; i++) {
+        const bool has_offsets = g && react(c->s, IN_OFFSET_FETCH, g->error_code) == REACT_NONE;
+
+        for (int i = 0; has_offsets && i < PARTS; i++) {
             const struct OffsetFetchResponse_OffsetFetchResponsePartitions *p =
                 &g->topics.v[0].partitions.v[i];
-            SIM_CHECK(!p->error_code || IS(p->error_code, E_UNSTABLE_OFFSET_COMMIT),
+            SIM_CHECK(!p->error_code || p->error_code == err_wire(E_UNSTABLE_OFFSET_COMMIT),
                       "OffsetFetch: partition %d has error %d", i, p->error_code);
             all &= !p->error_code;
             position[p->partition_index] = p->committed_offset < 0 ? 0 : p->committed_offset;
         }
-        if (g && !g->error_code && all) {
+        if (has_offsets && all) {
             sim_note(c->s, "%s goes on at %lld and %lld", group, (long long)position[0],
                      (long long)position[1]);
             return;
@@ -393,14 +344,10 @@ static enum step_result group_add(struct txn_producer *p, const char *group)
         in->producer_epoch = p->epoch;
         in->group_id = SLICE(group);
         out = caller_request(p->c, node, 3, in);
-        if (!out) {
-            on_no_response(p);
-            continue;
-        }
-        if (!is_retriable(out->error_code))
-            return result_of_error(p, "AddOffsetsToTxn", out->error_code);
-        forget_coordinator(p, out->error_code);
-        caller_sleep(p->c, 20 * NS_PER_MS);
+        const enum reaction reaction = out ? txn_react(p, IN_TXN_OFFSETS, out->error_code) : REACT_FIND_NODE;
+
+        if (!await_retry(p, reaction))
+            return result_of(reaction);
     }
 }
 
@@ -432,8 +379,10 @@ enum step_result txn_producer_commit_offset(struct txn_producer *p, const char *
         code = out ? out->topics.v[0].partitions.v[0].error_code : err_wire(E_NOT_COORDINATOR);
         sim_note(p->c->s, "%s, producer %lld epoch %d: offset %lld of partition %d, error %d", p->id,
                  (long long)p->producer_id, p->epoch, (long long)offset, part, code);
-        if (!is_retriable(code))
-            return result_of_error(p, "TxnOffsetCommit", code);
+        const enum reaction reaction = txn_react(p, IN_TXN_OFFSETS, code);
+
+        if (!reaction_is_retry(reaction))
+            return result_of(reaction);
         caller_sleep(p->c, 30 * NS_PER_MS);
     }
     return how;

@@ -1,4 +1,4 @@
-/* A transactional producer, and a reader of committed records, as sequential code (caller.h). They retry temporary errors.
+/* A transactional producer, and a reader of committed records, as sequential code (caller.h). They follow reactions.def.
  * Two topics: writers fill `made`, and `copied` gets copies of its records. */
 #pragma once
 #include "tests/sim/clients/caller.h"
@@ -41,8 +41,9 @@ struct txn_producer {
     int16_t epoch;
     int32_t sequence[TOPICS][PARTS];
     bool added[TOPICS][PARTS];
-    bool open;       /* the coordinator may know of a transaction */
-    int coordinator; /* 0: unknown */
+    bool open;             /* the coordinator may know of a transaction */
+    bool has_repeated_end; /* an EndTxn got no response, and may still arrive */
+    int coordinator;       /* 0: unknown */
     int leader[TOPICS][PARTS];
 };
 

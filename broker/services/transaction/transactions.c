@@ -26,8 +26,17 @@ static const struct proto_record *state_record_type(void)
 
 /* ---- Effects ---- */
 
+static bool is_fatal_to_producer(enum err err)
+{
+    return err == E_PRODUCER_FENCED || err == E_INVALID_TXN_STATE || err == E_INVALID_PRODUCER_ID_MAPPING;
+}
+
+/* A coordinator may have been replaced without knowing it, and its successor may have given the producer a new epoch. So a fatal error
+ * waits for a record that only the true coordinator can commit: the deletion of the empty transactional id, which no producer can have. */
 void transaction_respond(struct step *s, struct step_request *r, enum err err)
 {
+    if (is_fatal_to_producer(err) && !r->commits_alone)
+        transaction_add_record(s, SLICE(""), NULL);
     if (err || r->api == API_AddPartitionsToTxn)
         transaction_refuse(r, err);
     list_add(&s->fx->responses_committed, &r->link);

@@ -92,6 +92,25 @@ TEST_EACH(transaction, end_txn_response_matches_kafka, ends)
     transaction_world_drop(&w);
 }
 
+/* A coordinator that can't write may have a successor, which knows a newer epoch. So it sends no error that would end the producer. */
+TEST(transaction, a_deposed_coordinator_fences_nobody)
+{
+    struct transaction_world w;
+
+    transaction_world_init(&w, 2);
+    const struct producer known = init_producer(&w, "a", NEW_PRODUCER);
+    struct producer newer = known;
+
+    newer.epoch++;
+    w.append = E_NOT_COORDINATOR;
+    CHECK_EQ(verify_partition(&w, "a", newer, 0), err_wire(E_NOT_COORDINATOR));
+    CHECK_EQ(add_partition(&w, "unknown", newer, 0), err_wire(E_NOT_COORDINATOR));
+    CHECK_EQ(end_transaction(&w, "a", known, true, 5).error, err_wire(E_NOT_COORDINATOR));
+    w.append = E_OK;
+    CHECK_EQ(verify_partition(&w, "a", newer, 0), err_wire(E_PRODUCER_FENCED));
+    transaction_world_drop(&w);
+}
+
 /* An EndTxn that is retried while markers are being written waits for them and succeeds, instead of getting CONCURRENT_TRANSACTIONS. */
 TEST_EACH(transaction, repeated_end_waits_for_the_markers, versions)
 {

@@ -300,7 +300,7 @@ static void handle_out_of_order(struct batch *b, int16_t code)
     const enum error_place place = b->overtaken    ? IN_OVERTAKEN_PRODUCE
                                    : b == m->first ? IN_PRODUCE
                                                    : IN_LATER_PRODUCE;
-    const bool is_allowed = place == IN_LATER_PRODUCE || may_be_out_of_order(b);
+    const bool is_allowed = may_be_out_of_order(m->first);
 
     if (m->needs_epoch) /* an earlier batch has failed, and has left this gap */
         return;
@@ -311,7 +311,7 @@ static void handle_out_of_order(struct batch *b, int16_t code)
         return;
     if (reaction == REACT_FATAL) /* the application starts another producer */
         m->id = -1;
-    if (!is_allowed)
+    if (!is_allowed && place != IN_LATER_PRODUCE)
         m->wrongly_refused = b->number;
     m->needs_epoch = true;
     m->may_repeat = is_allowed;
@@ -334,7 +334,8 @@ static void batch_refused(struct batch *b, int16_t code)
         REACT_REPORT) { /* see check_clock(). Only a new epoch can close the gap in the sequence */
         c->tally.too_early++;
         m->needs_epoch = m->may_repeat = m->idempotent;
-    } else if (code != err_wire(E_UNKNOWN_TOPIC_OR_PARTITION) && code != err_wire(E_REQUEST_TIMED_OUT)) {
+    } else if (code != err_wire(E_UNKNOWN_TOPIC_OR_PARTITION) && code != err_wire(E_REQUEST_TIMED_OUT) &&
+               !(m->idempotent && code == err_wire(E_NOT_ENOUGH_REPLICAS)) /* a gap after a refusal */) {
         check_error_has_cause(c, code);
     }
     if (!m->idempotent || reaction == REACT_REPORT)

@@ -5,6 +5,7 @@
 #include "proto/bigend.h"
 #include "proto/schema/AddOffsetsToTxn.h"
 #include "proto/schema/AddPartitionsToTxn.h"
+#include "proto/schema/DescribeTransactions.h"
 #include "proto/schema/EndTxn.h"
 #include "proto/schema/Fetch.h"
 #include "proto/schema/InitProducerId.h"
@@ -116,12 +117,8 @@ void committed_read(struct caller *c, const struct bad_disks *j, enum topic topi
 
 static enum reaction txn_react(const struct txn_producer *p, enum error_place place, int16_t code)
 {
-    if (p->v2) /* librdkafka lacks transaction.version 2 */
-        return react_as(LIBRARY_JAVA, place, code);
-    /* A delayed EndTxn may have ended this transaction (docs/guarantees.md, "As in Kafka"). */
-    if (p->has_repeated_end && place & IN_TXN_STEP && code == err_wire(E_INVALID_TXN_STATE))
-        return REACT_FENCED;
-    return react(p->c->s, place, code);
+    /* librdkafka lacks transaction.version 2 */
+    return react_as(p->v2 ? LIBRARY_JAVA : library_of_seed(p->c->s), place, code);
 }
 
 /* Returns true, after a pause, if the request to the transaction's coordinator must be sent again. */
@@ -134,16 +131,55 @@ static bool await_retry(struct txn_producer *p, enum reaction reaction)
     return reaction_is_retry(reaction);
 }
 
-static enum step_result result_of(enum reaction reaction)
-{
-    return reaction == REACT_NONE ? STEP_OK : reaction == REACT_FENCED ? STEP_REINIT : STEP_ABORT;
-}
-
 static int coordinator(struct txn_producer *p)
 {
     if (!p->coordinator)
         p->coordinator = caller_coordinator(p->c, 1, p->id);
     return p->coordinator;
+}
+
+/* A deposed coordinator may describe an old state. But only the true coordinator refuses an EndTxn with a wrong producer id.
+ * Returns NULL if the node isn't the true coordinator. */
+static const struct DescribeTransactionsResponse *describe_at_true_coordinator(struct txn_producer *p)
+{
+    const int node = coordinator(p);
+    struct slice id = SLICE(p->id);
+    struct EndTxnRequest *probe = caller_in(p->c, API_EndTxn);
+
+    probe->transactional_id = id;
+    probe->producer_id = INT64_MAX;
+    const struct EndTxnResponse *out = caller_request(p->c, node, 4, probe);
+
+    if (!out || out->error_code != err_wire(E_INVALID_PRODUCER_ID_MAPPING))
+        return NULL;
+    struct DescribeTransactionsRequest *in = caller_in(p->c, API_DescribeTransactions);
+
+    in->transactional_ids.v = &id;
+    in->transactional_ids.n = 1;
+    return caller_request(p->c, node, 0, in);
+}
+
+/* A real producer ends here. docs/guarantees.md allows that if the producer was replaced or its transaction has timed out, and both raise
+ * the coordinator's epoch. With transaction.version 1, a delayed EndTxn may also have ended the transaction ("As in Kafka"). */
+static void check_fenced(struct txn_producer *p)
+{
+    const struct DescribeTransactionsResponse *out;
+
+    if (p->has_repeated_end && !p->v2)
+        return;
+    while (!(out = describe_at_true_coordinator(p)) || out->transaction_states.v[0].error_code)
+        (void)await_retry(p, REACT_FIND_NODE);
+    SIM_CHECK(out->transaction_states.v[0].producer_id != p->producer_id ||
+                  out->transaction_states.v[0].producer_epoch > p->epoch,
+              "%s got a fatal error, but its epoch %d is still the newest", p->id, p->epoch);
+}
+
+static enum step_result result_of(struct txn_producer *p, enum reaction reaction)
+{
+    if (reaction != REACT_FENCED)
+        return reaction == REACT_NONE ? STEP_OK : STEP_ABORT;
+    check_fenced(p);
+    return STEP_REINIT;
 }
 
 static void begin_epoch(struct txn_producer *p, int64_t producer_id, int16_t epoch)
@@ -197,7 +233,7 @@ static enum step_result partition_add(struct txn_producer *p, enum topic topic, 
                 out->results_by_topic_v3_and_below.v[0].results_by_partition.v[0].partition_error_code);
         p->added[topic][part] = reaction == REACT_NONE;
         if (!await_retry(p, reaction))
-            return result_of(reaction);
+            return result_of(p, reaction);
     }
 }
 
@@ -250,7 +286,7 @@ enum step_result txn_producer_send(struct txn_producer *p, enum topic topic, int
             p->offset = wire_produce_result(out)->base_offset;
         if (!reaction_is_retry(reaction)) {
             p->sequence[topic][part] += n;
-            return result_of(reaction);
+            return result_of(p, reaction);
         }
         if (reaction == REACT_FIND_NODE)
             p->leader[topic][part] = 0;
@@ -282,7 +318,7 @@ enum step_result txn_producer_end(struct txn_producer *p, bool commit)
         if (!out->error_code)
             memset(p->added, 0, sizeof(p->added));
         p->open = out->error_code != 0;
-        return result_of(reaction);
+        return result_of(p, reaction);
     }
 }
 
@@ -347,7 +383,7 @@ static enum step_result group_add(struct txn_producer *p, const char *group)
         const enum reaction reaction = out ? txn_react(p, IN_TXN_OFFSETS, out->error_code) : REACT_FIND_NODE;
 
         if (!await_retry(p, reaction))
-            return result_of(reaction);
+            return result_of(p, reaction);
     }
 }
 
@@ -382,7 +418,7 @@ enum step_result txn_producer_commit_offset(struct txn_producer *p, const char *
         const enum reaction reaction = txn_react(p, IN_TXN_OFFSETS, code);
 
         if (!reaction_is_retry(reaction))
-            return result_of(reaction);
+            return result_of(p, reaction);
         caller_sleep(p->c, 30 * NS_PER_MS);
     }
     return how;

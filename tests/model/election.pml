@@ -40,7 +40,7 @@
 #define HASTY_MOVES     12 /* a reassignment removes a replica whatever the ISR is */
 #define ONLY_OWN_EPOCH  13 /* a stored epoch counts for no other replica's log */
 #define KAFKA_FOR_EVER  14 /* against a witness that comes from Kafka, not even a later epoch has a say */
-#define NO_SUSPICION    15 /* a record proves its epoch although no manifest vouches for it */
+#define TAIL_PROVES_EPOCH    15 /* a record proves its epoch although no manifest vouches for it */
 
 #define NOBODY 3
 
@@ -65,7 +65,7 @@ byte from_kafka = 3 * UPGRADE, upgrade_epoch;
 byte mark[3]; /* high watermarks, for KEEP_BELOW_MARK. A broker that restarts forgets its own */
 byte was_in_sync = 7;
 byte epoch;
-bool is_suspect; /* broker 0 has records that only its disk vouches for */
+bool has_recovered_tail; /* broker 0 has records that only its disk vouches for */
 bool is_epoch_used, is_upgraded = !UPGRADE;
 
 /* The controller. It may use a report long after it was made. */
@@ -102,7 +102,7 @@ inline make_report(b) {
 
 /* Rule 5 of broker/data/replica/followed_epoch.c. */
 #define PROVES_LATER_EPOCH(b) (LAST_EPOCH(disk[b]) > (HAS(from_kafka, b) -> upgrade_epoch : followed[b]) && \
-                               (b != 0 || !is_suspect || RULE == NO_SUSPICION))
+                               (b != 0 || !has_recovered_tail || RULE == TAIL_PROVES_EPOCH))
 
 inline report_from_manifest(b) {
     make_report(b);
@@ -194,7 +194,7 @@ inline append(b, r) {
 
 inline drop_last_record(b) {
     disk[b] = FIRST(LENGTH(disk[b]) - 1, disk[b]);
-    is_suspect = is_suspect && disk[0]
+    has_recovered_tail = has_recovered_tail && disk[0]
 }
 
 inline truncate(b) {
@@ -209,7 +209,7 @@ inline restart(b) {
 }
 
 inline invent(r) {
-    restart(0); add_record(0, r); is_suspect = true; printf("0 finds a record of epoch %d\n", r)
+    restart(0); add_record(0, r); has_recovered_tail = true; printf("0 finds a record of epoch %d\n", r)
 }
 
 inline excuse_power_cut() {
@@ -232,7 +232,7 @@ active [3] proctype broker() {
            use_epoch(); append(me, epoch); printf("%d appends in epoch %d\n", me, epoch) }
     :: d_step { FOLLOWS && AGREES && OWES_EPOCH(me) && HAS_EPOCH ->
            use_epoch(); followed[me] = epoch; followed_log[me] = disk[me]; from_kafka = from_kafka & ~ONLY(me);
-           is_suspect = is_suspect && me != 0; printf("%d stores epoch %d\n", me, epoch) }
+           has_recovered_tail = has_recovered_tail && me != 0; printf("%d stores epoch %d\n", me, epoch) }
     :: d_step { LEADS && MAY_COMMIT(1) -> commit(1) }
     :: d_step { LEADS && MAY_COMMIT(2) -> commit(2) }
     :: d_step { LEADS && !OWES_EPOCH(me) && witnesses != isr -> propose(isr); printf("%d proposes its ISR\n", me) }
@@ -269,7 +269,7 @@ active [3] proctype broker() {
     :: d_step { MOVES && replicas == 7 &&
                 COUNT(isr & witnesses & ~ONLY(me)) >= (HAS(witnesses, me) && RULE != HASTY_MOVES -> MIN_ISR : 1) ->
            leave_isr(me); replicas = replicas & ~ONLY(me); witnesses = witnesses & replicas; was_in_sync = was_in_sync & replicas;
-           disk[me] = 0; followed[me] = 0; followed_log[me] = 0; is_suspect = is_suspect && me != 0; printf("%d is removed\n", me) }
+           disk[me] = 0; followed[me] = 0; followed_log[me] = 0; has_recovered_tail = has_recovered_tail && me != 0; printf("%d is removed\n", me) }
     :: d_step { !HAS(replicas, me) -> replicas = 7; printf("%d is added\n", me) }
     :: d_step { me == 0 && !is_upgraded && !(isr & from_kafka) ->
            is_upgraded = true; upgrade_epoch = epoch + !is_epoch_used; printf("0 and 1 are upgraded\n") }

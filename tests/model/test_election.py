@@ -59,7 +59,7 @@ def test_the_election_loses_no_record(tmp_path, parameters):
     "RULE=HASTY_MOVES MOVES=1",
     "RULE=ONLY_OWN_EPOCH FAULT=CUT_AND_LOST",
     "RULE=KAFKA_FOR_EVER MIN_ISR=1 FAULT=WRONG_FILES",
-    "RULE=NO_SUSPICION FAULT=WRONG_LOG",
+    "RULE=TAIL_PROVES_EPOCH FAULT=WRONG_LOG",
 ])
 def test_each_simpler_rule_loses_records(tmp_path, parameters):
     """No part of the election can be left out."""

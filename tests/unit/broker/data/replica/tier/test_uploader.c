@@ -122,6 +122,19 @@ TEST(uploader, an_idle_partition_costs_nothing)
     end(&w);
 }
 
+/* The closed segments that wait for the bucket count as lag. */
+TEST(uploader, waiting_segments_count_as_lag)
+{
+    struct world w;
+
+    begin(&w, 1, 1, NULL);
+    produce(&w, 0, 3);
+    s3_server_outage(w.server, S3_ALL_NODES, S3_REFUSES);
+    set(&w, SETTING_TIERED, "true");
+    CHECK_EQ(health(&w)->upload_lag_bytes, 2 * three_nodes_replica_size(&w.nodes, 0, 0));
+    end(&w);
+}
+
 /* Uploads go on while the second replica is down. */
 TEST(uploader, it_needs_no_second_replica)
 {
@@ -291,7 +304,7 @@ TEST(uploader, a_hole_is_filled_from_another_replica)
     set(&w, SETTING_TIERED, "true");
     weir_node_start(w.nodes.v[1]);
     three_nodes_run(&w.nodes, 2 * SETTLE_MS);
-    three_nodes_stop(&w.nodes, 0);
+    weir_node_crash(w.nodes.v[0], SIM_PROCESS); /* during a handover, it could still fill the hole */
     three_nodes_run(&w.nodes, SETTLE_MS);
     CHECK(strstr(w.nodes.v[1]->node->bucket_health->problems[BUCKET_UPLOADS].text, "offsets 0 to 11"));
     weir_node_start(w.nodes.v[0]);

@@ -12,7 +12,8 @@
  *            source's start, or if it is in the ISR and removes nothing below its high watermark. The leader of an ISR has all
  *            committed records. Raising the start sets nothing aside: the source has deleted those records on purpose.
  *         4. The start never passes the replica's high watermark, except by a restart at the source's start.
- *         5. No replica removes records because of what an unverified source has read from its disk, and hasn't compared with others. */
+ *         5. No replica removes records because of what an unverified source has read from its disk, until that source has looked
+ *            for holes in its log. */
 #pragma once
 #include "log/log.h"
 
@@ -35,7 +36,8 @@ struct follow_source {
     int32_t leader_epoch;
     /* The records before it were deleted on purpose. Below log.start only if the log is unverified: it may have lost files. */
     int64_t confirmed_start;
-    int64_t unverified_end; /* up to here, the claim is only what the disk says; -1: it was compared */
+    int64_t
+        unverified_end; /* up to here, the claim is only what the disk says; -1: followers may rely on it */
     /* The offsets from the partition's start to the log's, which only the bucket has; empty as a rule. */
     struct offset_range offloaded;
     /* The leader epoch before the log's start, or else the one at it. It counts if the log lacks the epochs of those offsets. */

@@ -101,7 +101,7 @@ void report_leader_health(struct node *node, struct leader_health health);
 
 enum replica_damage {
     REPLICA_WHOLE,      /* again; or this broker no longer has it */
-    REPLICA_UNVERIFIED, /* no damage is known, but its log has not been compared with the other replicas yet */
+    REPLICA_UNVERIFIED, /* no damage is known, but its log has yet to be believed or copied */
     REPLICA_DAMAGED,    /* it takes appends, but can't serve some of its records */
     REPLICA_BLOCKS_FOLLOWER /* it leads, and a follower can't catch up because it needs damaged records that aren't committed */
 };

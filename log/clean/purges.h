@@ -41,7 +41,7 @@ bool log_may_miss_purges(const struct log *copy, int64_t source_purged_below);
 int64_t log_missed_purges_below(const struct log *log);
 void log_note_missed_purges(struct log *log, int64_t below);
 
-/* Before each piece of a move: the copy notes the original's purges, repairs and suspicion. */
+/* Before each piece of a move: the copy notes the original's purges and repairs. */
 void log_note_original(struct log *copy, const struct log *original);
 /* False if the copy has to start over. A repair may have changed what was copied. */
 bool log_may_continue_copy(const struct log *copy, const struct log *original);

@@ -20,7 +20,8 @@ static enum err compare_at(struct log *log, const struct epochs *saved, int64_t 
     err = segment_find(log_segment_at(log, offset), offset, &at, &v);
     if (err || v.leader_epoch == -1 || v.last_offset >= log->recovered || is_from_earlier_cluster(saved, &v))
         return err == E_EOF || err_damaged(err) ? E_OK : err;
-    /* No comparison of replicas looks at an empty batch. So the file counts, and the scan finds that batch damaged if it differs. */
+    /* Replicas have different empty batches, so no other replica could correct the epoch of one.
+     * So the file counts, and the scan finds that batch damaged if it differs. */
     if (v.count == 0 && log->opening->is_replicated && offset < log->recovered - 1)
         return E_OK;
     if (epochs_at(saved, v.base_offset > log->start ? v.base_offset : log->start) != v.leader_epoch)

@@ -108,7 +108,7 @@ struct api_error reassignment_cancel(struct changer *c, struct change *ch)
         return api_error(
             c->out, E_INVALID_REPLICA_ASSIGNMENT,
             "Unable to revert partition assignment for %.*s:%d because fewer than min.insync.replicas "
-            "of its original replicas are in sync and whole, or they are being compared after a crash. "
+            "of its original replicas are in sync and whole. "
             "Wait for them, or reassign it to them.",
             SLICE_ARG(name), ch->old.index);
     if (ch->isr.n == 0 && !witnesses_are_kept(c->tip, ch->replicas))

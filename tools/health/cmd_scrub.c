@@ -389,7 +389,7 @@ static void scrub_and_wait(struct run *run)
             text_of_bytes(session_arena(t), sum.bytes_left < 1e18 ? (int64_t)sum.bytes_left : INT64_MAX));
     for (int64_t until = deadline_ns(t); count_repairs(&sum) + sum.unverified > 0 && session_now(t) < until;
          sum = poll_again(run))
-        screen_progress(t, "Waiting for %lld repair%s, and for %lld comparison%s of replicas.",
+        screen_progress(t, "Waiting for %lld repair%s, and for %lld unverified replica%s.",
                         (long long)count_repairs(&sum), count_repairs(&sum) == 1 ? "" : "s",
                         (long long)sum.unverified, sum.unverified == 1 ? "" : "s");
     screen_progress(t, "%s", "");

@@ -185,10 +185,11 @@ static enum err follower_read(const struct fetch_read *read)
     if (err == E_CORRUPT_MESSAGE)
         partition_blocks_follower(read->owner->partitions, p, reader->replica, part->offset);
     if (part->records) {
-        part->records->purged_below = part->synced >= 0 ? partition_purged_below(p) : 0;
+        part->records->purged_below = part->synced >= 0 ? partition_purged_below_for_followers(p) : 0;
         part->records->is_throttled = is_throttled;
         part->records->is_backlog = is_backlog;
-        part->records->may_be_purged = reader->runs_weir && part->offset < partition_purged_below(p);
+        part->records->may_be_purged =
+            reader->runs_weir && part->offset < partition_purged_below_for_followers(p);
         withhold_during_repair(read, follower);
     }
     return err;

@@ -191,7 +191,6 @@ static void note_purges(struct partitions *ps, struct partition *p,
         log_start(p->log) == log_end(p->log))
         return;
     COVER(follower_may_have_missed_a_purge);
-    partition_note_deleted(p, partition_confirmed_start(p));
     log_note_missed_purges(p->log, gaps_end);
     repair_check(ps, p, false);
 }

@@ -58,7 +58,7 @@ int64_t partition_local_start(const struct partition *p); /* the first one on th
 int64_t partition_end(const struct partition *p);
 int64_t partition_synced(const struct partition *p); /* the records before it are on disk */
 int64_t partition_size(const struct partition *p);   /* bytes on this broker's disk */
-/* The purge offset that a leader gives its followers and the backup (log/clean/purges.h). */
+/* The log's purge offset (log/clean/purges.h). */
 int64_t partition_purged_below(const struct partition *p);
 /* This leader, its followers and the backup all have the records before this offset (purge_wait.c). 0 unless the topic is compacted. */
 int64_t partition_copied_below(const struct partition *p);

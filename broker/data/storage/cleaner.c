@@ -24,7 +24,7 @@ struct cleaned {
     struct slice name;
     int64_t offset;       /* -1: never */
     int64_t held_until;   /* loop time: store_hold_compaction() */
-    int64_t awaits_since; /* loop time: for a comparison with the other replicas; 0: it awaits none */
+    int64_t awaits_since; /* loop time at which the log was first seen unverified; 0: it is verified */
     int64_t due_since;    /* loop time: store_compaction_backlog(); 0: it isn't due */
     int64_t due_bytes;    /* at its last look, because a log can't tell at all times */
     bool broken;          /* cleaning failed, which was logged: it isn't tried again before the next start */

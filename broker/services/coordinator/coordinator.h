@@ -6,7 +6,7 @@
  *     (none) ────────────► LOADING ──────────────────────► ACTIVE
  *                           │ ▲  └──── can't be decoded ─► FAILED
  *        the log is damaged ▼ │ it is repaired               │
- *                          DAMAGED ◄─────────────────────────┘ from either: other replicas refute the log
+ *                          DAMAGED ◄─────────────────────────┘ from either: an unverified log is corrected
  *
  * Each state ends with another leader or epoch, with the deletion of the topic, and when the broker stops.
  *

@@ -505,6 +505,11 @@ bool partition_withholds_offset(const struct partition *p, int64_t offset)
             log_may_have_gap_near(log, offset));
 }
 
+int64_t partition_purged_below_for_followers(const struct partition *p)
+{
+    return log_doubt(p->log) == DOUBT_NO_MANIFEST ? 0 : partition_purged_below(p);
+}
+
 /* A leader outside the ISR is a new process, whose image still shows what the last one led. */
 bool partition_agrees_with_leader(const struct partition *p)
 {

@@ -64,6 +64,8 @@ bool partition_holds_back_followers(const struct partition *p);
 /* True if a follower must not copy from `offset` yet: this unverified log may lack records there that a better log has. The follower's
  * manifest would hide that loss. The follower with the longest of the better logs never waits, so that this log can then copy it. */
 bool partition_withholds_offset(const struct partition *p, int64_t offset);
+/* A log without a manifest doesn't know what it has purged. It claims no purge, because a verified follower would then doubt its own log. */
+int64_t partition_purged_below_for_followers(const struct partition *p);
 /* True for the leader, and for a follower whose log the leader has found to be a part of its own. */
 bool partition_agrees_with_leader(const struct partition *p);
 struct replica_facts partition_facts(const struct partitions *ps, const struct partition *p);

@@ -65,7 +65,7 @@ static void log_success(const struct repair_round *r, const struct log *log)
         TRACE(r->ps->io, log_copied, log_name(log), (long long)offsets.first, (long long)offsets.end - 1,
               r->supplier);
     else if (repair_has_skipped(r->pass) && range_is_empty(r->repair.skip))
-        TRACE(r->ps->io, suspect_offsets_skipped, log_name(log), (long long)skip.first,
+        TRACE(r->ps->io, unreplicated_offsets_skipped, log_name(log), (long long)skip.first,
               (long long)skip.end - 1);
     else if (repair_has_skipped(r->pass))
         TRACE(r->ps->io, damage_skipped, log_name(log), (long long)skip.first, (long long)skip.end - 1);

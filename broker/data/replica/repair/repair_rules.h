@@ -51,7 +51,7 @@ struct repair_case {
     struct offset_range recovered_tail; /* log/manifest.h */
     int64_t damage_end;                 /* of the log's last damage */
     struct offset_range skip;           /* the operator's, if it has damage of this segment */
-    bool awaits_agreement;              /* as in struct comparison_case */
+    bool awaits_agreement;              /* a replica that doesn't agree with the leader may do so soon */
     bool is_reelected;                  /* it has given way for this damage, and leads again */
     bool is_retry;                      /* nothing has changed since the last round */
 };

@@ -264,7 +264,7 @@ TEST_LONG_EACH(missed_purges, a_replica_that_is_away_beyond_the_limit_is_copied_
     start_nodes(&w, 2, 2);
     delete_key(&w, "other");
     CHECK(w.has_missed_purge && !has_deleted_key(&w) && partition_is_verified(find_replica(&w, 2)));
-    CHECK_EQ(three_nodes_log_count(&w.nodes, 2, TR_damage_repaired), 1);
+    CHECK_EQ(three_nodes_log_count(&w.nodes, 2, TR_log_copied), 1);
     CHECK_EQ(three_nodes_log_count(&w.nodes, 2, TR_log_set_aside_committed), 0);
     check_no_open_transaction(&w.nodes, 2);
     three_nodes_drop(&w.nodes);

@@ -331,7 +331,7 @@ static bool damage_unreplicated_batch(int pause_ms)
     three_nodes_run(&c.nodes, 100);
     scrub(&c, SCRUB_START);
     start_nodes(&c, "2");
-    has_skipped = three_nodes_log_count(&c.nodes, 0, TR_suspect_offsets_skipped) > 0;
+    has_skipped = three_nodes_log_count(&c.nodes, 0, TR_unreplicated_offsets_skipped) > 0;
     CHECK(digest_files(&c, 0, "weir-set-aside.") != 0);
     three_nodes_drop(&c.nodes);
     return has_skipped;

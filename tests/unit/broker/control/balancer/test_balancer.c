@@ -143,7 +143,8 @@ static void unverify_copy(struct msg *msg)
     struct partitions *ps = owner_of_copy(w)->partitions;
     struct partition *p = partition_find_loaded(ps, &(struct partition_id){.topic_id = w->topic});
 
-    p->log->manifest.unverified = log_active(p->log)->unscanned = true;
+    log_raise_doubt(p->log, DOUBT_NO_MANIFEST);
+    log_active(p->log)->unscanned = true;
     repair_check(ps, p, false);
 }
 

@@ -191,6 +191,8 @@ TEST(node, stores_a_batch_once)
     }
     CHECK_EQ(fetch_all(w, "t", 0, 0), 20);
     b.sequence = 40;
+    CHECK_EQ(node_produce(w, "t", 0, &b)->error_code, err_wire(E_NOT_ENOUGH_REPLICAS));
+    node_run(w, 5000); /* for so long, a new leader takes a gap for the result of its own refusal */
     CHECK_EQ(node_produce(w, "t", 0, &b)->error_code, err_wire(E_OUT_OF_ORDER_SEQUENCE_NUMBER));
     node_world_drop(w);
 }

@@ -281,6 +281,9 @@ static int64_t consume(struct pair *p, int64_t offset, bool read_committed)
         return ledger_check_fetched(p->all->ledger, p->partition, &f);
     sim_note(c->s, "%s: a fetch at %lld from node %d fails with error %d", partition_of(p)->folder + 1,
              (long long)offset, f.node, f.data->error_code);
+    /* Consumers stop at records that no replica has (docs/guarantees.md, "Files are damaged"). The ledger judges that loss. */
+    if (f.data->error_code == err_wire(E_CORRUPT_MESSAGE))
+        return offset;
     return react(c->s, IN_FETCH, f.data->error_code) == REACT_RESET ? -1 : offset;
 }
 

@@ -106,6 +106,9 @@ static bool admit_batches(struct misdirected_batches *m, struct heap *heap, cons
     struct batch_view v, before = {.last_offset = base_of(f->first) - 1};
     struct slice rest = old;
 
+    if (f->kind == FILE_FAULT_misdirected_tail &&
+        covered < INT64_MAX) /* it also fits after a damaged batch */
+        return false;
     do {
         const size_t at = old.len - rest.len;
 

@@ -167,8 +167,11 @@ static void raise_start(struct repair_round *r, struct partition *p, int64_t sta
     round_postpone(r);
 }
 
+/* No other replica shows the holes of a single one. The bucket has a better copy of its tiered records. */
 static void believe_log(struct repair_round *r, struct partition *p)
 {
+    if (p->rep.n == 0 && partition_tier(p))
+        local_tier_note_unverified(p, partition_tier(p)->end);
     log_set_verified(p->log);
     store_offsets_changed(r->ps->store); /* the next checkpoint saves it */
     watchers_wake_followers(p);

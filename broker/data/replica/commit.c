@@ -52,6 +52,36 @@ static bool may_lack_original(const struct partition *p, const struct log_append
            producer_sequence_sub(producer_last_sequence(known), v.base_sequence) < INT32_MAX / 2;
 }
 
+/* A broker that refuses a batch for now causes a gap before the producer's next batches, which are already on their way. If one of those got
+ * OUT_OF_ORDER_SEQUENCE_NUMBER, librdkafka would send all unacknowledged batches again in a new epoch, even those that are stored. So for
+ * some seconds after a refusal, a gap gets a retriable error too. */
+static void expect_gaps(struct partition *p)
+{
+    enum { ON_THEIR_WAY_MS = 5000 };
+
+    p->commit.gaps_retriable_until_ms = partitions_now_ms(p->all) + ON_THEIR_WAY_MS;
+}
+
+/* A new leader may have refused batches before it led. So may a topic's first leader, if another broker knew of the topic sooner. */
+static bool are_gaps_expected(struct partition *p)
+{
+    if (p->commit.produce_epoch != p->rep.leader_epoch ||
+        (p->commit.gaps_retriable_until_ms == 0 && p->all->owner->image->brokers.count > 1))
+        expect_gaps(p);
+    p->commit.produce_epoch = p->rep.leader_epoch;
+    return partitions_now_ms(p->all) < p->commit.gaps_retriable_until_ms;
+}
+
+/* A partition accepts any sequence from a producer that it doesn't know, because it may have forgotten that producer. But if a second batch
+ * overtook a refused first one, librdkafka would report both as delivered. */
+static bool may_overtake_first_batch(struct partition *p, const struct log_append *a)
+{
+    struct batch_view v;
+
+    return a->origin == LOG_FROM_CLIENT && are_gaps_expected(p) && !batch_head(a->bytes, &v) &&
+           v.producer_id >= 0 && v.base_sequence > 0 && !producers_get(log_producers(p->log), v.producer_id);
+}
+
 enum err partition_append(struct partitions *ps, struct partition *p, struct log_append *a)
 {
     enum err err = partition_check_prepared(ps, p);
@@ -62,6 +92,8 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
     /* Requests wait for descriptors in scatter.c, but a transaction's first batch is appended later. Its producer retries. */
     if (!err && a->origin == LOG_FROM_CLIENT && store_lacks_files(ps->store, p->open, 0))
         err = E_NOT_ENOUGH_REPLICAS;
+    if (!err && may_overtake_first_batch(p, a))
+        err = E_OUT_OF_ORDER_SEQUENCE_NUMBER;
     a->leader_epoch = p->rep.leader_epoch;
     if (!err)
         err = log_append(p->log, a);
@@ -84,22 +116,12 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
     return E_OK;
 }
 
-/* A broker that refuses a batch for now causes a gap before the producer's next batches, which are already on their way. If one of those got
- * OUT_OF_ORDER_SEQUENCE_NUMBER, librdkafka would send all unacknowledged batches again in a new epoch, even those that are stored. So for
- * some seconds after a refusal, a gap gets a retriable error too. A new leader may have refused batches before it led. */
 enum err partition_note_produce(struct partition *p, enum err err)
 {
-    enum { ON_THEIR_WAY_MS = 5000 };
-    const int64_t now_ms = partitions_now_ms(p->all);
-    const bool is_refused_for_now = err == E_NOT_ENOUGH_REPLICAS || err == E_NOT_LEADER_OR_FOLLOWER ||
-                                    (err && err_wire(err) == err_wire(E_KAFKA_STORAGE_ERROR));
-
-    if (is_refused_for_now || p->commit.produce_epoch != p->rep.leader_epoch)
-        p->commit.gaps_retriable_until_ms = now_ms + ON_THEIR_WAY_MS;
-    p->commit.produce_epoch = p->rep.leader_epoch;
-    if (err == E_OUT_OF_ORDER_SEQUENCE_NUMBER && now_ms < p->commit.gaps_retriable_until_ms)
-        return E_NOT_ENOUGH_REPLICAS;
-    return err;
+    if (err == E_NOT_ENOUGH_REPLICAS || err == E_NOT_LEADER_OR_FOLLOWER ||
+        (err && err_wire(err) == err_wire(E_KAFKA_STORAGE_ERROR)))
+        expect_gaps(p);
+    return err == E_OUT_OF_ORDER_SEQUENCE_NUMBER && are_gaps_expected(p) ? E_NOT_ENOUGH_REPLICAS : err;
 }
 
 int32_t partition_pause_ms(const struct partition *p, size_t appended)

@@ -289,7 +289,7 @@ static bool may_be_out_of_order(const struct batch *b)
     if (m->history->power_losses > m->id_era && !m->history->durable)
         return true;
     /* "A record can be stored twice": a later batch has overtaken a producer's first one, or the leader's disk has destroyed the batch. */
-    return (!m->is_known && (b->next || b->overtaken)) ||
+    return (is_java(m) && !m->is_known && (b->next || b->overtaken)) ||
            bad_disks_was_damaged(m->link.c->injector, m->link.server, b->made_ns);
 }
 

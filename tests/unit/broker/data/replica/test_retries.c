@@ -205,3 +205,18 @@ TEST_EACH(retries, a_gap_after_a_refusal_is_retriable, REFUSALS)
     CHECK_EQ(err_of_wire(send_batch(&w, IN_FLIGHT + 1).error_code), E_OUT_OF_ORDER_SEQUENCE_NUMBER);
     check_retries_and_end(&w);
 }
+
+/* A new topic's leader may have refused a producer's first batch, so the second has to wait. A forgotten producer goes on after seconds. */
+TEST(retries, a_second_batch_does_not_overtake_the_first)
+{
+    struct world w = {0};
+
+    three_nodes_init(&w.nodes, 1);
+    w.topic = three_nodes_topic(&w.nodes, 1, N, "message.timestamp.type", "LogAppendTime");
+    for (int i = 0; i < 2; i++) {
+        CHECK_EQ(err_of_wire(send_batch(&w, 1).error_code), E_NOT_ENOUGH_REPLICAS);
+        three_nodes_run(&w.nodes, 3000);
+    }
+    CHECK_EQ(send_batch(&w, 1).base_offset, 0);
+    three_nodes_drop(&w.nodes);
+}

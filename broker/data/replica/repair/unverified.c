@@ -45,6 +45,7 @@ static void copy_segment(struct repair_round *r, const struct partition *p, bool
 
 static void on_headers(struct replica_reader *reader);
 
+/* Only the copy itself holds the source's compaction. These requests are repeated for as long as the disk has no room for the copy. */
 static void ask_for_headers(struct timer *pause)
 {
     struct repair_round *r = container_of(pause, struct repair_round, unverified.pause);
@@ -62,7 +63,6 @@ static void ask_for_headers(struct timer *pause)
                         (struct replica_query){.broker = r->sources[0],
                                                .offset = u->offset,
                                                .max_bytes = PIECE_BYTES,
-                                               .holds_compaction = is_copied_whole(r),
                                                .headers_end = u->segment.end,
                                                .headers_crc = u->source_crc},
                         on_headers);
@@ -76,8 +76,13 @@ static void on_headers(struct replica_reader *reader)
 
     if (!p)
         return;
-    if (reader->piece.is_lacking || !round_accept_source(r) || log_rewrites(p->log) != u->rewrites) {
+    if (reader->piece.is_lacking || !repair_may_use_source(&r->order, &reader->facts)) {
         round_postpone(r);
+        return;
+    }
+    if (!round_accept_source(r) ||
+        log_rewrites(p->log) != u->rewrites) { /* a busy log may never hold still */
+        copy_segment(r, p, true);
         return;
     }
     u->source_crc = reader->headers_crc;

@@ -1,5 +1,6 @@
 /* Tests how logs without a manifest are believed or copied, on whole nodes. */
 #include "base/compression/codec.h"
+#include "log/dir/reserve.h"
 #include "proto/bigend.h"
 #include "proto/schema/Fetch.h"
 #include "proto/schema/ListOffsets.h"
@@ -775,5 +776,39 @@ TEST(unverified_logs, a_follower_serves_no_consumer_before_it_agrees)
     start_unverified(&w, 0);
     settle(&w);
     CHECK_EQ(fetch_first_offset(&w, topic), err_wire(E_NOT_LEADER_OR_FOLLOWER));
+    three_nodes_drop(&w);
+}
+
+/* Node 2 has lost its manifest and a segment of a compacted log. Its disk has room for a few appends, but not for a copy. */
+static void start_without_room_for_a_copy(struct three_nodes *w)
+{
+    static const uint8_t value[200000];
+    struct uuid topic;
+
+    three_nodes_init_with(w, 1, (const char *const[]){"log.verification.timeout.ms=120000"}, 1);
+    topic = three_nodes_topic(w, 1, N, "message.timestamp.type", "LogAppendTime");
+    three_nodes_set(w, "segment.ms", "1000");
+    three_nodes_set(w, "min.compaction.lag.ms", "86400000");
+    three_nodes_set(w, "cleanup.policy", "compact");
+    for (int i = 0; i < SEGMENTS; i++)
+        produce_record(w, topic, "key", slice_of(value, sizeof(value)));
+    three_nodes_stop(w, 2);
+    remove_segment(w, 2, 1);
+    sim_disk_limit(w->sim, 3, sim_disk_used(w->sim, 3) + LOG_KEEP_FREE_BYTES + 2 * (int64_t)sizeof(value));
+    start_unverified(w, 2);
+    settle(w);
+    CHECK_EQ(three_nodes_log_count(w, 2, TR_damage_not_repaired), 1);
+}
+
+/* A follower that can't begin its copy doesn't keep its leader from compacting. */
+TEST_LONG(unverified_logs, a_copy_without_room_holds_no_compaction)
+{
+    struct three_nodes w;
+
+    start_without_room_for_a_copy(&w);
+    const int64_t size = stored_bytes(&w, 0);
+    three_nodes_set(&w, "min.compaction.lag.ms", "0");
+    three_nodes_run(&w, 4 * WAIT_MS);
+    CHECK(stored_bytes(&w, 0) < size);
     three_nodes_drop(&w);
 }

@@ -115,11 +115,13 @@ static void note_scanned_end(struct damaged_replica *d)
 
 /* ---- rounds ---- */
 
-/* The time runs only while rounds could succeed, and change nothing. */
+/* The time runs only while rounds could succeed, and change nothing. It begins again when another replica stops answering. */
 static void note_waiting(struct damaged_replica *d, const struct round_result *result)
 {
-    if (!d->is_waiting)
+    if (!d->is_waiting || result->n_silent > d->next.n_silent)
         d->waiting_since_ms = partitions_now_ms(d->repairer->ps);
+    if (result->has_asked)
+        d->next.n_silent = result->n_silent;
     d->is_waiting =
         d->partition->rep.role != ROLE_NONE && log_is_scanned(d->partition->log) && !result->has_progressed;
 }

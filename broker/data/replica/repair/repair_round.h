@@ -32,6 +32,7 @@ struct round_options {
     int64_t set_aside_below; /* by earlier rounds */
     bool may_copy;           /* this round may take hours */
     bool has_timed_out;      /* log.verification.timeout.ms */
+    int n_silent;            /* the replicas that haven't answered during that time */
 };
 
 struct round_result {
@@ -45,7 +46,8 @@ struct round_result {
     int64_t checked_below, set_aside_below; /* 0: they haven't changed */
     bool wants_copy;
     bool may_be_followed; /* it is scanned, and the running replicas have had time to show a hole in it */
-    bool has_asked;       /* the other replicas, so `better` is set */
+    bool has_asked;       /* the other replicas, so the next two are set */
+    int n_silent;
     struct better_logs better;
 };
 

@@ -197,6 +197,15 @@ static int64_t find_expired_ms(const struct repair_round *r, const struct partit
     return config->retention_ms >= 0 ? io_wall_ms(r->ps->io) - config->retention_ms : -1;
 }
 
+static int count_silent_replicas(const struct repair_round *r)
+{
+    int n = 0;
+
+    for (int i = 0; i < r->repair.n_others; i++)
+        n += !r->repair.others[i].has_answered;
+    return n;
+}
+
 /* A purge that the log has missed since its copy makes all that was copied doubtful again. */
 static struct unverified_case describe_case(const struct repair_round *r, const struct partition *p)
 {
@@ -207,7 +216,7 @@ static struct unverified_case describe_case(const struct repair_round *r, const 
     end = end < log_end(p->log) ? end : log_end(p->log);
     return (struct unverified_case){
         .replicas = &r->repair,
-        .has_timed_out = r->options.has_timed_out,
+        .has_timed_out = r->options.has_timed_out && count_silent_replicas(r) <= r->options.n_silent,
         .doubted_end = r->options.scanned_end >= 0 && log_is_scanned(p->log) ? end : -1,
         .checked_below = checked_below > start && checked_below >= missed_below ? checked_below : start,
         .gap = r->unverified.search.gap,
@@ -229,6 +238,7 @@ void unverified_on_replicas_asked(struct repair_round *r)
     c = describe_case(r, p);
     *step = unverified_decide(&c);
     r->result.has_asked = true;
+    r->result.n_silent = count_silent_replicas(r);
     r->result.better = unverified_find_better_logs(&c);
     switch (step->action) {
     case UNVERIFIED_WAIT:

@@ -812,3 +812,19 @@ TEST_LONG(unverified_logs, a_copy_without_room_holds_no_compaction)
     CHECK(stored_bytes(&w, 0) < size);
     three_nodes_drop(&w);
 }
+
+/* A log has waited for room beyond the timeout. It isn't believed when the verified replicas are then out of reach for a shorter time. */
+TEST_LONG(unverified_logs, the_timeout_begins_when_a_replica_falls_silent)
+{
+    struct three_nodes w;
+
+    start_without_room_for_a_copy(&w);
+    three_nodes_run(&w, 8 * WAIT_MS);
+    sim_partition_port(w.sim, 3, N, WEIR_NODE_PORT);
+    three_nodes_run(&w, 5 * WAIT_MS);
+    sim_partition_port(w.sim, 3, 0, 0);
+    sim_disk_limit(w.sim, 3, -1);
+    three_nodes_run(&w, 4 * WAIT_MS);
+    CHECK_EQ(stored_bytes(&w, 2), stored_bytes(&w, 0));
+    three_nodes_drop(&w);
+}

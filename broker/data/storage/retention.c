@@ -53,6 +53,11 @@ static void on_segments_deleted(struct store_task *t, enum err err)
     end_job(d->all);
 }
 
+static bool is_delayed_by_task(const struct open_log *o)
+{
+    return o->task->delays_retention && !log_directory(o->log)->full;
+}
+
 static void retain_next_log(struct dir_retention *d)
 {
     struct store *st = d->all->store;
@@ -62,7 +67,7 @@ static void retain_next_log(struct dir_retention *d)
            (o = list_first(&d->waiting, struct open_log, to_retain))) {
         bool due = is_due(st, o);
 
-        if (due && o->task) {
+        if (due && o->task && !is_delayed_by_task(o)) {
             store_task_cancel(o);
             return;
         }

@@ -11,6 +11,7 @@ struct store_task {
     struct log_task *task;
     int64_t (*pause_ns)(struct store_task *t); /* how long the next work has to wait; may be NULL */
     void (*done)(struct store_task *t, enum err err);
+    bool delays_retention; /* otherwise retention cancels the task, as it always does on a full disk */
     /* ---- tasks.c's own ---- */
     struct store *store;
     struct open_log *open;
@@ -20,7 +21,7 @@ struct store_task {
 };
 
 bool store_task_may_start(const struct open_log *o);
-/* Set the task's first three fields before this call. */
+/* Set the task's first four fields before this call. */
 void store_task_start(struct store *st, struct open_log *o, struct store_task *t);
 void store_task_cancel(struct open_log *o); /* does nothing if the log has no task */
 bool store_task_is_canceled(const struct store_task *t);

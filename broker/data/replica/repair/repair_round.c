@@ -204,8 +204,12 @@ static void on_log_prepared(struct exclusive_job *job, enum err err)
     r->supplier = p->rep.self;
     r->generation = -1;
     r->throttled_bytes = 0;
+    /* A compacted log is copied in one pass, which may take longer than the time between two expired segments. */
     round_start_task(
-        r, (struct store_task){.task = repair_task(r->pass), .pause_ns = pause_pass, .done = on_pass_done});
+        r, (struct store_task){.task = repair_task(r->pass),
+                               .pause_ns = pause_pass,
+                               .done = on_pass_done,
+                               .delays_retention = r->order.method == REPAIR_COPY && r->order.accepts_gaps});
 }
 
 void round_start_pass(struct repair_round *r)

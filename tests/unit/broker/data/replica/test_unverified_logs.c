@@ -828,3 +828,35 @@ TEST_LONG(unverified_logs, the_timeout_begins_when_a_replica_falls_silent)
     CHECK_EQ(stored_bytes(&w, 2), stored_bytes(&w, 0));
     three_nodes_drop(&w);
 }
+
+/* Segments of a compacted log expire more often than its copy takes. The copy ends all the same, and retention then catches up. */
+TEST_LONG(unverified_logs, retention_does_not_restart_the_copy_of_a_compacted_log)
+{
+    enum { KEPT_SEGMENTS = 10 };
+    static const uint8_t value[10000];
+    const char *const settings[] = {"log.repair.io.max.bytes.per.second=1500",
+                                    "log.retention.check.interval.ms=1000"};
+    struct three_nodes w;
+    struct uuid topic;
+
+    three_nodes_init_with(&w, 1, settings, 2);
+    topic = three_nodes_topic(&w, 1, N, "message.timestamp.type", "LogAppendTime");
+    three_nodes_set(&w, "internal.segment.bytes", "15000");
+    three_nodes_set(&w, "retention.ms", "210000");
+    three_nodes_set(&w, "min.compaction.lag.ms", "86400000");
+    three_nodes_set(&w, "cleanup.policy", "compact,delete");
+    for (int i = 0; i < KEPT_SEGMENTS; i++)
+        produce_record(&w, topic, "key", slice_of(value, sizeof(value)));
+    three_nodes_stop(&w, 2);
+    remove_segment(&w, 2, KEPT_SEGMENTS - 2);
+    start_unverified(&w, 2);
+    for (int i = 0; i < KEPT_SEGMENTS / 2; i++)
+        produce_record(&w, topic, "key", slice_of(value, sizeof(value)));
+    CHECK_EQ(three_nodes_log_count(&w, 2, TR_log_copied), 1);
+    CHECK_EQ(stored_bytes(&w, 2), stored_bytes(&w, 0));
+    weir_node_crash(w.v[2], SIM_POWER);
+    weir_node_start(w.v[2]);
+    settle(&w);
+    CHECK(is_verified(&w, 2) && stored_bytes(&w, 2) == stored_bytes(&w, 0));
+    three_nodes_drop(&w);
+}

@@ -12,8 +12,12 @@
 
 void follower_begin_epoch(struct partition *p)
 {
-    p->follower =
-        (struct partition_follower){.leader_hw = -1, .leader_start = -1, .asked_start = -1, .lags = true};
+    p->follower = (struct partition_follower){.leader_hw = -1,
+                                              .leader_start = -1,
+                                              .asked_start = -1,
+                                              .supplier = p->follower.supplier,
+                                              .has_supplier = p->follower.has_supplier,
+                                              .lags = true};
 }
 
 /* Returns -1 if the next fetch is no probe. */
@@ -180,6 +184,10 @@ static void note_purges(struct partitions *ps, struct partition *p,
 
     if (!log_settings(p->log)->cleanup_compact)
         return;
+    if (p->follower.has_supplier && p->follower.supplier != p->rep.leader)
+        log_note_purges(p->log, 0); /* drops the previous leader's purge offset */
+    p->follower.supplier = p->rep.leader;
+    p->follower.has_supplier = true;
     if (has_purge_offset && !log_may_miss_purges(p->log, in->purged_below)) {
         /* Purges before the log's end have taken nothing from this log. */
         log_note_purges(p->log, in->purged_below > log_end(p->log) ? in->purged_below : 0);

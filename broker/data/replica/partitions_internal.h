@@ -87,6 +87,8 @@ struct partition_follower {
     int64_t copied_below;            /* likewise: partition_copied_below(); 0: unknown */
     int64_t asked_start;             /* from ListOffsets, for the next response; -1: none */
     int64_t probed_below;            /* follow_probe_end() */
+    int32_t supplier;                /* the leader that has sent the last batches, in any epoch */
+    bool has_supplier;
     bool lags;
     bool agrees; /* the leader has found no divergence in this epoch */
 };

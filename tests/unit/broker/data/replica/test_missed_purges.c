@@ -364,3 +364,41 @@ TEST_LONG_EACH(missed_purges, purges_wait_for_the_backup, limits)
     three_nodes_drop(&w.nodes);
     s3_server_drop(server);
 }
+
+/* Kafka has purged a key on node 1, but not on node 0, and both logs get their end as their purge offset. A new replica copies the value
+ * from node 0, and the rest from node 1. */
+TEST_LONG(missed_purges, an_equal_purge_offset_of_another_leader_proves_nothing)
+{
+    static const uint8_t value[300];
+    struct world w;
+
+    BEGIN(&w, 2, "follower.replication.throttled.rate=60", "replica.fetch.max.bytes=100");
+    three_nodes_set(&w.nodes, "min.compaction.lag.ms", "86400000");
+    produce(&w, "first", SLICE("v"), false);
+    produce(&w, DELETED_KEY, SLICE("v"), false);
+    for (char key[] = "a"; *key < 'k'; ++*key)
+        produce(&w, key, slice_of(value, sizeof(value)), false);
+    delete_key(&w, DELETED_KEY);
+    for (int i = 0; i < 2; i++) {
+        three_nodes_stop(&w.nodes, i);
+        three_nodes_start_as_kafka(&w.nodes, i);
+        three_nodes_stop(&w.nodes, i);
+        three_nodes_remove_files(&w.nodes, i, "weir-manifest");
+        if (i == 1) {
+            three_nodes_remove_files(&w.nodes, i, "t-0/00000000000000000001.");
+            three_nodes_remove_files(&w.nodes, i, "t-0/00000000000000000012.");
+        }
+        start_nodes(&w, i, i);
+    }
+    CHECK_EQ(partition_purged_below(find_replica(&w, 0)), partition_purged_below(find_replica(&w, 1)));
+    three_nodes_set(&w.nodes, "follower.replication.throttled.replicas", "0:3");
+    CHECK_EQ(three_nodes_reassign(&w.nodes, 0, (struct ids){(int32_t[]){1, 2, 3}, N}), 0);
+    run(&w, WAIT_MS / 2);
+    CHECK(has_deleted_key(&w));
+    three_nodes_stop(&w.nodes, 0);
+    run(&w, 6 * WAIT_MS);
+    CHECK_EQ(partition_end(find_replica(&w, 2)), partition_end(find_replica(&w, 1)));
+    CHECK(!has_deleted_key(&w));
+    start_nodes(&w, 0, 0);
+    three_nodes_drop(&w.nodes);
+}

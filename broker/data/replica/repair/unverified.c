@@ -76,7 +76,8 @@ static void on_headers(struct replica_reader *reader)
 
     if (!p)
         return;
-    if (reader->piece.is_lacking || !repair_may_use_source(&r->order, &reader->facts)) {
+    if (reader->piece.is_lacking || u->segment.end <= log_start(p->log) ||
+        !repair_may_use_source(&r->order, &reader->facts)) {
         round_postpone(r);
         return;
     }

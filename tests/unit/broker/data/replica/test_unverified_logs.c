@@ -860,3 +860,28 @@ TEST_LONG(unverified_logs, retention_does_not_restart_the_copy_of_a_compacted_lo
     CHECK(is_verified(&w, 2) && stored_bytes(&w, 2) == stored_bytes(&w, 0));
     three_nodes_drop(&w);
 }
+
+/* A node's first check for retention empties a compacted log while the source is asked for a checksum. Nothing is left to copy. */
+TEST_LONG(unverified_logs, a_log_may_expire_during_its_check)
+{
+    const char *const settings[] = {"log.repair.io.max.bytes.per.second=20000",
+                                    "log.retention.check.interval.ms=86400000"};
+    struct three_nodes w;
+    struct uuid topic;
+
+    three_nodes_init_with(&w, 1, settings, 2);
+    topic = three_nodes_topic(&w, 1, N, "message.timestamp.type", "LogAppendTime");
+    three_nodes_set(&w, "segment.ms", "1000");
+    three_nodes_set(&w, "min.compaction.lag.ms", "86400000");
+    three_nodes_set(&w, "cleanup.policy", "compact,delete");
+    for (int i = 0; i < SEGMENTS; i++)
+        produce_record(&w, topic, "key", SLICE("v"));
+    three_nodes_stop(&w, 2);
+    three_nodes_set(&w, "retention.ms", "1000");
+    remove_segment(&w, 2, 1);
+    start_unverified(&w, 2);
+    three_nodes_run(&w, 3 * WAIT_MS);
+    settle(&w);
+    CHECK(is_verified(&w, 2) && stored_bytes(&w, 2) == 0);
+    three_nodes_drop(&w);
+}

@@ -505,13 +505,37 @@ static void checkpoints_open(struct search *s)
     }
 }
 
+/* A recovery point is at most the high watermark, which a follower learns late. So add_if_lost() may miss a replica that has acknowledged
+ * records. After a clean stop that replica's empty log could win an election alone. */
+static void add_if_only_tip_is_left(const struct search *s, const struct image_topic *t, int32_t index,
+                                    int64_t end)
+{
+    const struct image_partition *p = image_partition(t, index);
+    struct store *st = store_for_partition(s, t->name, index);
+    char name[PARTITION_NAME_SIZE];
+    int64_t rows[ROWS_KINDS];
+
+    if (!s->log_dirs->dirs[s->dir].past.is_complete || !p || !ids_has(partition_replicas(p), s->node->id) ||
+        st->unlisted || store_find(st, t->name, index))
+        return;
+    const int named = store_dir_in_metadata(st, p);
+    if (named != s->dir && named != DIR_NOT_NAMED)
+        return;
+    get_rows(s, s->dir, t, index, rows);
+    rows[ROWS_RECOVERY] = end;
+    partition_dir_name(t->name, index, name);
+    (void)store_add_found(st, s->dir, name, rows);
+}
+
 static void on_tip_found(void *arg, struct uuid topic_id, int32_t index, const struct manifest_tip *tip)
 {
     const struct search *s = arg;
     const struct image_topic *t = image_topic_by_id(s->image, topic_id);
-    struct stored_partition *p =
-        t ? store_find(store_for_partition(s, t->name, index), t->name, index) : NULL;
+    struct stored_partition *p;
 
+    if (t && tip->active.row.end > 0)
+        add_if_only_tip_is_left(s, t, index, tip->active.row.end);
+    p = t ? store_find(store_for_partition(s, t->name, index), t->name, index) : NULL;
     if (p && p->dir == s->dir)
         p->tip = *tip;
 }

@@ -418,3 +418,27 @@ TEST(log_elections, kafka_makes_the_stored_epoch_unknown)
     CHECK_EQ(partition_followed_epoch(replica(&w, 0)).epoch, partition(&w)->leader_epoch);
     three_nodes_drop(&w);
 }
+
+/* A witness stops cleanly, and loses its folder. No recovery point shows that, as when it hadn't learned a high watermark yet. The witness
+ * doesn't lead with an empty log while the intact one is down. */
+TEST(log_elections, a_lost_folder_is_noticed_without_a_recovery_point)
+{
+    struct three_nodes w;
+
+    start(&w);
+    three_nodes_set(&w, "retention.ms", "-1");
+    const int64_t size = three_nodes_replica_size(&w, 0, 0);
+    three_nodes_stop(&w, 1);
+    three_nodes_run(&w, SETTLE_MS);
+    weir_node_crash(w.v[0], SIM_PROCESS);
+    three_nodes_remove_files(&w, 1, "/data/0/t-0/");
+    CHECK_OK(sim_file_remove(w.sim, 2, "/data/0/t-0"));
+    three_nodes_remove_files(&w, 1, "recovery-point-offset-checkpoint");
+    weir_node_start(w.v[1]);
+    three_nodes_run(&w, SETTLE_MS);
+    weir_node_start(w.v[0]);
+    three_nodes_run(&w, SETTLE_MS);
+    for (int i = 0; i < 2; i++)
+        CHECK_EQ(three_nodes_replica_size(&w, i, 0), size);
+    three_nodes_drop(&w);
+}

@@ -1,5 +1,6 @@
 #include "broker/data/storage/log_dirs.h"
 #include "base/containers/vector.h"
+#include "base/whole_file.h"
 #include "broker/data/storage/store_internal.h"
 #include "broker/node/reports.h"
 #include "log/dir/old_format.h"
@@ -46,6 +47,23 @@ static enum err refuse_old_formats(struct log_dirs *all, const char *path)
     return E_UNSUPPORTED_FOR_MESSAGE_FORMAT;
 }
 
+static void ignore_tip(void *arg, struct uuid topic_id, int32_t index, const struct manifest_tip *tip)
+{
+}
+
+/* Each clean stop writes this file. Without it, a replica whose folder is gone looks like one that never had a record. */
+static bool has_manifest_checkpoint(const struct log_dirs *all, const char *dir)
+{
+    char *path = path_join(all->heap, dir, MANIFEST_CHECKPOINT);
+    struct file *file;
+    const enum err err = file_open(all->io, path, 0, &file);
+
+    heap_free(all->heap, path);
+    if (!err)
+        file_unref(file);
+    return !err && !manifest_checkpoint_load(all->io, dir, ignore_tip, NULL);
+}
+
 /* err: the result of locking the directory, or of checking that it could be locked. */
 static enum err read_dir(struct log_dirs *all, struct locked_dir *d, enum err err)
 {
@@ -65,6 +83,7 @@ static enum err read_dir(struct log_dirs *all, struct locked_dir *d, enum err er
                       "meta.properties is damaged: a line is missing or wrong. " DAMAGED_META_ADVICE);
     if (!err)
         err = log_dir_last_run_read(all->io, d->path, &d->past);
+    d->past.is_complete = d->past.is_complete && has_manifest_checkpoint(all, d->path);
     return err || !d->past.written_by_kafka ? err : refuse_old_formats(all, d->path);
 }
 

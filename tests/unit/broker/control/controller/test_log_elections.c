@@ -419,9 +419,11 @@ TEST(log_elections, kafka_makes_the_stored_epoch_unknown)
     three_nodes_drop(&w);
 }
 
+static const char *const LOST_CHECKPOINTS[] = {"recovery-point-offset-checkpoint", "-checkpoint"};
+
 /* A witness stops cleanly, and loses its folder. No recovery point shows that, as when it hadn't learned a high watermark yet. The witness
  * doesn't lead with an empty log while the intact one is down. */
-TEST(log_elections, a_lost_folder_is_noticed_without_a_recovery_point)
+TEST_EACH(log_elections, a_lost_folder_is_noticed_without_a_recovery_point, LOST_CHECKPOINTS)
 {
     struct three_nodes w;
 
@@ -433,7 +435,7 @@ TEST(log_elections, a_lost_folder_is_noticed_without_a_recovery_point)
     weir_node_crash(w.v[0], SIM_PROCESS);
     three_nodes_remove_files(&w, 1, "/data/0/t-0/");
     CHECK_OK(sim_file_remove(w.sim, 2, "/data/0/t-0"));
-    three_nodes_remove_files(&w, 1, "recovery-point-offset-checkpoint");
+    three_nodes_remove_files(&w, 1, *row);
     weir_node_start(w.v[1]);
     three_nodes_run(&w, SETTLE_MS);
     weir_node_start(w.v[0]);

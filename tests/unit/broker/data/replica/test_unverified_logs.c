@@ -865,11 +865,12 @@ TEST_LONG(unverified_logs, retention_does_not_restart_the_copy_of_a_compacted_lo
 TEST_LONG(unverified_logs, a_log_may_expire_during_its_check)
 {
     const char *const settings[] = {"log.repair.io.max.bytes.per.second=20000",
+                                    "replication.quota.window.num=60",
                                     "log.retention.check.interval.ms=86400000"};
     struct three_nodes w;
     struct uuid topic;
 
-    three_nodes_init_with(&w, 1, settings, 2);
+    three_nodes_init_with(&w, 1, settings, 3);
     topic = three_nodes_topic(&w, 1, N, "message.timestamp.type", "LogAppendTime");
     three_nodes_set(&w, "segment.ms", "1000");
     three_nodes_set(&w, "min.compaction.lag.ms", "86400000");

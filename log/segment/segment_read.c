@@ -230,10 +230,11 @@ static enum err try_to_end_part(struct segment_walk *w, struct damage *part)
     return err;
 }
 
-/* Most damage leaves the length and the number of offsets as they were. A count of 0 may be a zeroed sector, and then so may they. */
+/* Most damage leaves the length and the number of offsets as they were. If the rest of the header is a zeroed sector, then so may they. */
 static enum err follow_lengths(struct segment_walk *w, struct damage *part)
 {
-    enum { LENGTH_AT = 8, DELTA_AT = 23, COUNT_AT = 57 };
+    enum { LENGTH_AT = 8, DELTA_AT = 23, REST_AT = 27 };
+    static const uint8_t zeros[BATCH_HEAD - REST_AT];
     struct slice in;
     enum err err;
 
@@ -242,7 +243,7 @@ static enum err follow_lengths(struct segment_walk *w, struct damage *part)
     do {
         if ((err = fill_walk_buffer(w, w->at, BATCH_HEAD, &in)))
             return err;
-        if (in.len < BATCH_HEAD || get_be32(in.p + COUNT_AT) == 0 || w->at >= part->end ||
+        if (in.len < BATCH_HEAD || memcmp(in.p + REST_AT, zeros, sizeof(zeros)) == 0 || w->at >= part->end ||
             w->next > part->last)
             return E_OK;
         w->at += BATCH_PREFIX + (int64_t)get_be32(in.p + LENGTH_AT);

@@ -342,6 +342,26 @@ TEST(manifest, an_index_row_confirms_no_damaged_offset)
     run_variants(shift_indexed_offset, 2);
 }
 
+static void zero_a_count(struct run *r, struct log_world *w)
+{
+    w->replicated = true;
+    w->config.index_interval_bytes = 1 << 20;
+    run_checkpoint_at(r, 1);
+    run_append_until(r, 3);
+    world_drop(w);
+    world_remove_manifest(w);
+    run_flip(r, 1, BATCH_HEAD - 1, (uint8_t)(w->base[2] - w->base[1]));
+    CHECK_OK(world_start(w, w->io));
+    CHECK_EQ(log_end(w->log), w->base[3]);
+    CHECK_EQ(ranges_next(log_damage(w->log), 0).end, w->base[2]);
+}
+
+/* Zeros at the end of a header leave its length intact, so the next batch stays readable. That may be the last copy of its records. */
+TEST(manifest, a_zeroed_count_hides_no_later_batch)
+{
+    run_variants(zero_a_count, 1);
+}
+
 static void extend_closed_segment(struct run *r, struct log_world *w)
 {
     uint8_t bytes[2 * FILE_MAX];

@@ -11,7 +11,7 @@
  *    restart prolongs the wait. The wait for a move has no limit, because the move would start over.
  * 2. A copy misses nothing if it has reached its source's purge offset, or if that offset is the same as when the copy was empty. For
  *    that comparison, an empty copy takes the source's purge offset as its own. A follower drops that offset when it sees another leader,
- *    who may have the same offset after other purges. It doesn't see a change of the leader during its own restart.
+ *    who may have the same offset after other purges. It also drops the offset after its own restart.
  * 3. Otherwise a move starts over, and a follower that gets a gap below its leader's purge offset copies the log anew.
  * 4. No gap survives a crash without a manifest that has the purge offset and the missed purges (manifest.h, rule 7).
  *

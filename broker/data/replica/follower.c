@@ -184,7 +184,7 @@ static void note_purges(struct partitions *ps, struct partition *p,
 
     if (!log_settings(p->log)->cleanup_compact)
         return;
-    if (p->follower.has_supplier && p->follower.supplier != p->rep.leader)
+    if (!p->follower.has_supplier || p->follower.supplier != p->rep.leader)
         log_note_purges(p->log, 0); /* drops the previous leader's purge offset */
     p->follower.supplier = p->rep.leader;
     p->follower.has_supplier = true;

@@ -4,6 +4,7 @@
 #include "broker/data/replica/tier/tier.h"
 #include "log/clean/purges.h"
 #include "log/damage/scrub.h"
+#include <sys/param.h>
 
 enum { PAUSE_MAX_NS = 100 * NS_PER_MS };
 
@@ -210,11 +211,10 @@ static int count_silent_replicas(const struct repair_round *r)
 /* A purge that the log has missed since its copy makes all that was copied doubtful again. */
 static struct unverified_case describe_case(const struct repair_round *r, const struct partition *p)
 {
-    const int64_t missed_below = log_missed_purges_below(p->log), start = log_start(p->log);
-    const int64_t checked_below = r->options.checked_below;
-    int64_t end = r->options.scanned_end > missed_below ? r->options.scanned_end : missed_below;
+    const int64_t missed_below = MIN(log_missed_purges_below(p->log), log_end(p->log));
+    const int64_t end = MAX(MIN(r->options.scanned_end, log_end(p->log)), missed_below);
+    const int64_t start = log_start(p->log), checked_below = r->options.checked_below;
 
-    end = end < log_end(p->log) ? end : log_end(p->log);
     return (struct unverified_case){
         .replicas = &r->repair,
         .has_timed_out = r->options.has_timed_out && count_silent_replicas(r) <= r->options.n_silent,

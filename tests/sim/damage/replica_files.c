@@ -1,4 +1,5 @@
 #include "replica_files.h"
+#include "base/compression/codec.h"
 #include "log/producers/marker.h"
 #include "proto/bigend.h"
 #include "stored_files.h"
@@ -84,11 +85,21 @@ static void read_batches(struct replica_files *r, int segment)
 
 /* ---- the directory ---- */
 
+/* The last number of a checkpoint is the CRC of all earlier lines. */
+static bool has_right_checksum(struct slice text)
+{
+    const uint8_t *newline = text.len > 1 ? memrchr(text.p, '\n', text.len - 1) : NULL;
+    const char *crc = newline ? strrchr((const char *)newline, ' ') : NULL;
+
+    return crc && strtoul(crc, NULL, 10) == crc32c(0, text.p, (size_t)(newline + 1 - text.p));
+}
+
+/* A damaged checkpoint counts as a removed one, because any of its numbers may be wrong. */
 static int64_t read_checkpoint(const struct replica_files *r, const char *log_dir, const char *name)
 {
-    const char *text = (const char *)read_file(r, path_in(r, log_dir, name)).p;
+    const struct slice text = read_file(r, path_in(r, log_dir, name));
     const char *key = arena_printf(r->arena, "\n%s %d ", r->partition->topic, r->partition->index);
-    const char *row = text ? strstr(text, key) : NULL;
+    const char *row = has_right_checksum(text) ? strstr((const char *)text.p, key) : NULL;
 
     return row ? strtoll(row + strlen(key), NULL, 10) : 0;
 }

@@ -36,8 +36,8 @@ struct follow_source {
     int32_t leader_epoch;
     /* The records before it were deleted on purpose. Below log.start only if the log is unverified: it may have lost files. */
     int64_t confirmed_start;
-    int64_t
-        unverified_end; /* up to here, the claim is only what the disk says; -1: followers may rely on it */
+    /* Up to here, the claim is only what the disk says; -1: followers may rely on all of it. */
+    int64_t unverified_end;
     /* The offsets from the partition's start to the log's, which only the bucket has; empty as a rule. */
     struct offset_range offloaded;
     /* The leader epoch before the log's start, or else the one at it. It counts if the log lacks the epochs of those offsets. */

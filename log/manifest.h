@@ -77,8 +77,8 @@ const struct manifest_tip *log_manifest_tip(const struct log *log);
 bool log_has_gap_between_segments(const struct log *log);
 /* True if it has a gap, or a scanned batch that lacks records. */
 bool log_shows_compaction(const struct log *log);
-const struct manifest_row *log_segment_row(const struct log *log,
-                                           int64_t offset); /* the log has that offset */
+/* The offset must lie within the log. */
+const struct manifest_row *log_segment_row(const struct log *log, int64_t offset);
 /* True if a row has batches_headers_crc() for exactly these offsets, so that nothing has to be read. */
 bool log_knows_headers_crc(const struct log *log, struct offset_range offsets, uint32_t *crc);
 /* No batch up to `offset` has a later timestamp. INT64_MAX: the rows don't tell. */

@@ -348,10 +348,15 @@ static bool confirm(struct run *run)
 {
     struct tool *t = run->t;
     const int n = count_in_stage(run, MISSING);
+    const bool shows_plan = !flag_given(&t->flags, "yes") || flag_given(&t->flags, "dry-run");
 
-    if (rows_are_text(&t->rows) && (!flag_given(&t->flags, "yes") || flag_given(&t->flags, "dry-run")))
-        print_stage(run, MISSING, NULL,
-                    "{topic}-{partition}: no replica has offsets {firstOffset}-{lastOffset}\n");
+    for (int i = 0; i < run->targets.n && shows_plan; i++) {
+        const struct target *p = &run->targets.v[i];
+
+        if (p->stage == MISSING)
+            rows_printf(&t->rows, "%.*s-%d: no replica has offsets %lld-%lld\n", (int)p->topic.len,
+                        p->topic.p, p->partition, (long long)p->first, (long long)p->end - 1);
+    }
     if (n > 0 &&
         !screen_confirm(t, CONFIRM_REQUIRED, "The missing start of %d partition%s will be given up for good.",
                         n, n == 1 ? "" : "s"))

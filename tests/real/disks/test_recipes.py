@@ -5,9 +5,9 @@ import shutil
 import pytest
 
 from harness.node import COMBINED
-from harness.replica_files import NotWhole, compare_replicas, read_replica
+from harness.replica_files import read_replica
 from harness.wait import until
-from real.controllers import METADATA_LOG, all_output, others, wait_for_voters
+from real.controllers import METADATA_LOG, others, wait_for_voters
 from real.outages import PER_SEGMENT, Site, cut_power, flip, flip_in_batch, folder, kill, put_back, segments, soak, start, stop
 from real.recipes import SECTIONS, follow, type_line
 

@@ -22,6 +22,14 @@ bool log_may_have_gap_near(const struct log *log, int64_t offset)
             (s->row.compacted || (s->unscanned && log->config->cleanup_compact && s != log_active(log))));
 }
 
+int64_t log_gaps_end(const struct log *log)
+{
+    for (uint32_t i = log->segments_n; i-- > 0;)
+        if (log_may_have_gap_near(log, log_segment_end(log, i) - 1))
+            return log_segment_end(log, i);
+    return 0;
+}
+
 bool log_lacks_all(const struct log *log, struct offset_range offsets)
 {
     while (offsets.first < offsets.end) {

@@ -5,6 +5,7 @@
 
 /* True if a read from `offset` may pass over a gap. */
 bool log_may_have_gap_near(const struct log *log, int64_t offset);
+int64_t log_gaps_end(const struct log *log);              /* no read from there on passes over a gap */
 struct offset_range log_final_gap(const struct log *log); /* after its last batch; empty as a rule */
 bool log_lacks_all(const struct log *log, struct offset_range offsets); /* damaged, or between segments */
 bool log_starts_within_segment(const struct log *log);                  /* which no loss of files can cause */

@@ -1,6 +1,6 @@
 # A broker whose replica is damaged or unverified reads batches from another replica, leader or follower: see broker/data/replica/repair/repair.h.
 # The response describes the offsets from Offset to EndOffset. broker/api/records/read_replica.c has the meaning of the fields.
-# HighWatermark isn't used. AcceptsUncommitted must be true. Only weir 0.3.0 reads CompactedBelow and MissedPurgesBelow.
+# HighWatermark isn't used. AcceptsUncommitted must be true. CompactedBelow and MissedPurgesBelow serve only weir 0.3.0.
 api ReadReplica key=28676 versions=0 flexible=0+ listeners=broker
 
 request

@@ -312,6 +312,8 @@ static void ask_next_replica(struct repair_round *r)
         r->others[r->repair.n_others++] = (struct replica_facts){.id = other->id};
     }
     repair_rank_sources(r->others, r->repair.n_others);
+    if (p && r->repair.own.is_damaged && !log_is_verified(p->log))
+        unverified_note_better_logs(r, p);
     if (!r->repair.own.is_damaged)
         unverified_on_replicas_asked(r);
     else if (p && p->rep.role == ROLE_LEADER && delete_as_others_have(r, p))

@@ -91,11 +91,13 @@ static void fetch_from_kafka(struct replica_reader *r)
 
 /* ---- weir ---- */
 
-/* weir 0.3.0 doesn't say why a log is unverified. */
+/* weir 0.3.0 doesn't send Doubt. */
 static enum log_doubt read_doubt(const struct ReadReplicaResponse *out)
 {
     if (out->is_verified)
         return DOUBT_NONE;
+    if (out->doubt == DOUBT_NONE && out->missed_purges_below > 0)
+        return DOUBT_MISSED_PURGE;
     return out->doubt == DOUBT_FROM_KAFKA || out->doubt == DOUBT_MISSED_PURGE ? (enum log_doubt)out->doubt
                                                                               : DOUBT_NO_MANIFEST;
 }

@@ -220,11 +220,21 @@ static struct unverified_case describe_case(const struct repair_round *r, const 
         .has_timed_out = r->options.has_timed_out && count_silent_replicas(r) <= r->options.n_silent,
         .doubted_end = r->options.scanned_end >= 0 && log_is_scanned(p->log) ? end : -1,
         .checked_below = checked_below > start && checked_below >= missed_below ? checked_below : start,
+        .gaps_end = log_gaps_end(p->log),
         .gap = r->unverified.search.gap,
         .final_gap = log_final_gap(p->log),
         .is_start_unconfirmed = partition_start_is_unconfirmed(p),
         .starts_within_segment = log_starts_within_segment(p->log),
         .expired_ms = find_expired_ms(r, p)};
+}
+
+void unverified_note_better_logs(struct repair_round *r, const struct partition *p)
+{
+    const struct unverified_case c = describe_case(r, p);
+
+    r->result.has_asked = true;
+    r->result.n_silent = count_silent_replicas(r);
+    r->result.better = unverified_find_better_logs(&c);
 }
 
 void unverified_on_replicas_asked(struct repair_round *r)
@@ -238,9 +248,7 @@ void unverified_on_replicas_asked(struct repair_round *r)
     r->repair.own.doubt = log_doubt(p->log); /* it may have missed a purge meanwhile */
     c = describe_case(r, p);
     *step = unverified_decide(&c);
-    r->result.has_asked = true;
-    r->result.n_silent = count_silent_replicas(r);
-    r->result.better = unverified_find_better_logs(&c);
+    unverified_note_better_logs(r, p);
     switch (step->action) {
     case UNVERIFIED_WAIT:
         r->result.may_be_followed = c.doubted_end >= 0 && !r->repair.awaits_agreement;

@@ -13,6 +13,7 @@
 #include "broker/data/replica/repair/unverified_rules.h"
 #include "log/damage/gaps.h"
 
+struct partition;
 struct repair_round;
 
 struct unverified_round {
@@ -28,3 +29,5 @@ struct unverified_round {
 
 void unverified_begin_round(struct repair_round *r);
 void unverified_on_replicas_asked(struct repair_round *r);
+/* The repair of an unverified log calls this too, because its source may first have to catch up. */
+void unverified_note_better_logs(struct repair_round *r, const struct partition *p);

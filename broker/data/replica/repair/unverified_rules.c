@@ -88,7 +88,7 @@ static bool is_end_out_of_reach(const struct unverified_case *c)
     return r->own.id == r->leader && r->n_others > 0 && !range_is_empty(c->final_gap);
 }
 
-/* ---- rules 3 and 4 ---- */
+/* ---- rules 3 to 5 ---- */
 
 /* The repair of lasting damage may need this log to be verified first. */
 static bool is_usable(const struct replica_facts *other)
@@ -96,9 +96,28 @@ static bool is_usable(const struct replica_facts *other)
     return other->has_answered && (!other->is_damaged || other->is_repairing);
 }
 
+/* Rule 5. Damage in one of the two logs does point to a bad disk. */
+static bool is_loss_shared(const struct unverified_case *c)
+{
+    each_other (other, c)
+        if (other->doubt == DOUBT_NO_MANIFEST && !other->is_damaged)
+            return c->replicas->own.doubt == DOUBT_NO_MANIFEST && !c->replicas->own.is_damaged;
+    return false;
+}
+
+static bool is_outdated(const struct unverified_case *c, const struct replica_facts *other)
+{
+    return is_loss_shared(c) && other->end < c->gaps_end;
+}
+
 static bool is_better(const struct unverified_case *c, const struct replica_facts *other)
 {
-    return is_usable(other) && other->doubt < c->replicas->own.doubt;
+    return is_usable(other) && other->doubt < c->replicas->own.doubt && !is_outdated(c, other);
+}
+
+static bool is_answer_awaited(const struct unverified_case *c, const struct replica_facts *other)
+{
+    return !other->has_answered && !c->has_timed_out && (other->is_running || !is_loss_shared(c));
 }
 
 /* A compacted follower catches up first, because it could miss another purge on its way. */
@@ -121,7 +140,7 @@ static struct unverified_step believe_or_copy(const struct unverified_case *c)
         if (may_copy(c, other) && (!source || other->id == r->leader))
             source = other;
         if (!other->has_answered)
-            awaits_better_log |= !c->has_timed_out;
+            awaits_better_log |= is_answer_awaited(c, other);
         else if (other->id == r->leader)
             awaits_better_log |= is_usable(other) && other->doubt <= r->own.doubt;
         else
@@ -158,11 +177,11 @@ struct unverified_step unverified_decide(const struct unverified_case *c)
 
 struct better_logs unverified_find_better_logs(const struct unverified_case *c)
 {
-    struct better_logs better = {.is_known = true};
+    struct better_logs better = {.is_known = true, .end = is_loss_shared(c) ? c->gaps_end : 0};
 
     each_other (other, c) {
         better.is_known &= other->has_answered || !other->is_running;
-        if (!other->has_answered && !c->has_timed_out)
+        if (is_answer_awaited(c, other))
             better.end = INT64_MAX;
         if (!is_better(c, other))
             continue;

@@ -9,6 +9,9 @@
  *  3. Any other log is copied from a verified replica, or from one that runs Kafka. The leader is the first choice.
  *  4. If no better log can be had, the log is believed. Among logs with the same doubt, the leader's is believed, and the followers then copy
  *     it. A replica that is down may have a better log, so it is awaited for log.verification.timeout.ms.
+ *  5. If two replicas have lost their manifests, the cause is no single bad disk, but for example an operator who has removed *.deleted.
+ *     Then a third replica counts only if it is up to date. One that is down isn't awaited, and one that has yet to pass this log's gaps may
+ *     have keys whose tombstones are purged.
  *
  * For example, broker 1 loses its manifest and a segment of a compacted log, and is elected because its log is the longest. Broker 2 has its
  * manifest, and fetches the few records that it lacks. Then broker 1 copies the whole log from broker 2. */
@@ -21,6 +24,7 @@ struct unverified_case {
     bool has_timed_out;    /* log.verification.timeout.ms */
     int64_t doubted_end;   /* later batches have come from memory; -1: the scan hasn't ended */
     int64_t checked_below; /* earlier batches are those of a verified replica */
+    int64_t gaps_end;      /* log_gaps_end() */
 
     /* For rule 1. */
     struct offset_range gap;       /* the first one that compaction can't explain; empty: none */
@@ -50,6 +54,7 @@ struct better_logs {
     bool is_known;      /* all running replicas have answered */
     bool is_at_hand;    /* one of them has all committed records, so consumers should wait for it */
     bool may_take_over; /* one of them could lead now */
-    int64_t end;        /* of the longest; INT64_MAX: a replica that is down is still awaited */
+    /* No follower may pass a gap before this offset. As a rule it is the end of the longest; INT64_MAX: a replica is still awaited. */
+    int64_t end;
 };
 struct better_logs unverified_find_better_logs(const struct unverified_case *c);

@@ -270,6 +270,24 @@ TEST_LONG_EACH(missed_purges, a_replica_that_is_away_beyond_the_limit_is_copied_
     three_nodes_drop(&w.nodes);
 }
 
+/* An operator removes the manifests of the two running replicas. The third one's log is verified but outdated, and must not replace theirs. */
+TEST_LONG(missed_purges, an_outdated_replica_is_no_better_log)
+{
+    struct world w;
+
+    BEGIN(&w, N, "log.cleaner.purge.max.wait.ms=0");
+    stay_away(&w, &absences[0]);
+    CHECK(has_purged(&w, 0) && has_purged(&w, 1));
+    for (int i = 0; i < 2; i++) {
+        weir_node_crash(w.nodes.v[i], SIM_PROCESS);
+        three_nodes_remove_files(&w.nodes, i, ".deleted");
+    }
+    start_nodes(&w, 0, 2);
+    run(&w, WAIT_MS);
+    CHECK(!has_deleted_key(&w) && partition_is_verified(find_replica(&w, 2)));
+    three_nodes_drop(&w.nodes);
+}
+
 /* The leader names the replica for which a purge waits, and compacts no log again because of that purge. */
 TEST_LONG(missed_purges, a_held_purge_is_reported_and_costs_no_work)
 {

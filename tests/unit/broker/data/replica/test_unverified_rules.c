@@ -104,11 +104,22 @@ TEST(unverified_rules, a_replica_that_is_down_is_awaited_until_the_timeout)
 {
     struct world w;
 
-    init(&w, DOUBT_NO_MANIFEST, DOUBT_NO_MANIFEST, DOUBT_NONE);
+    init(&w, DOUBT_NO_MANIFEST, DOUBT_NONE, DOUBT_NONE);
+    w.others[0] = (struct replica_facts){.id = 2};
     w.others[1] = (struct replica_facts){.id = 3};
     CHECK_EQ(action(&w), UNVERIFIED_WAIT);
     CHECK(unverified_find_better_logs(&w.c).is_known && !unverified_find_better_logs(&w.c).is_at_hand);
     w.c.has_timed_out = true;
+    CHECK_EQ(action(&w), UNVERIFIED_BELIEVE);
+}
+
+/* An operator has removed the manifests while a machine was down. The backup doesn't wait for that machine. */
+TEST(unverified_rules, two_logs_without_manifests_await_no_third)
+{
+    struct world w;
+
+    init(&w, DOUBT_NO_MANIFEST, DOUBT_NO_MANIFEST, DOUBT_NONE);
+    w.others[1] = (struct replica_facts){.id = 3};
     CHECK_EQ(action(&w), UNVERIFIED_BELIEVE);
 }
 

@@ -146,6 +146,8 @@ static bool has_loss_within(const struct account *a, int64_t first, int64_t last
 /* A leader that is cut off may still acknowledge records when the controller has emptied its ISR. */
 static void add_keepers(const struct ledger *l, struct account *a, struct entry *e, uint32_t nodes)
 {
+    a->restarted &= a->state.isr;
+    nodes &= ~a->restarted;
     if (!e->forged_on)
         e->keepers |= e->holders & (a->state.isr ?: a->last_isr & ~bad_disks_nodes(l->disks)) & nodes;
     e->was_replicated |= __builtin_popcount(e->keepers) > 1;
@@ -295,6 +297,8 @@ static void assess_fault(struct ledger *l, struct account *a, int node, const ch
     note_tears(l, a, node);
     struct losses lost = ledger_update_holders(l, a, node, true);
 
+    if (lost.n > 0 && !damage)
+        a->restarted |= NODE_BIT(node);
     if (lost.n > 0)
         tell(l, a, "  that destroys %d records on node %d, from %lld to %lld", lost.n, node,
              (long long)lost.first, (long long)lost.last);

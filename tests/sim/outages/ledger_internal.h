@@ -64,6 +64,8 @@ struct account {
     struct replica replicas[VIEW_NODES_MAX + 1];
     int forced_elections;    /* requests that may still take effect */
     bool had_risky_election; /* one that may have been unclean, or without a late node */
+    /* Members of the ISR that have lost power. What they fetch again counts only when they have left the ISR, and joined it anew. */
+    uint32_t restarted;
     bool has_loss;
     bool has_unseen_loss; /* the only copy of a record may have gone into a file that a fault had removed */
 };

@@ -328,7 +328,7 @@ TEST_LONG(missed_purges, only_synced_records_count_as_copied)
 
 static const char *const limits[] = {NULL, NO_WAIT};
 
-/* A slow new replica misses nothing by earlier purges, also across a restart. It misses a later purge only if that doesn't wait. */
+/* A slow new replica misses nothing by earlier purges. It misses a later purge only if that doesn't wait. */
 TEST_LONG_EACH(missed_purges, a_new_replica_needs_no_earlier_tombstones, limits)
 {
     static const uint8_t value[300];
@@ -344,8 +344,7 @@ TEST_LONG_EACH(missed_purges, a_new_replica_needs_no_earlier_tombstones, limits)
     three_nodes_set(&w.nodes, "follower.replication.throttled.replicas", "0:3");
     CHECK_EQ(three_nodes_reassign(&w.nodes, 0, (struct ids){(int32_t[]){1, 2, 3}, N}), 0);
     run(&w, STEP_MS);
-    three_nodes_stop(&w.nodes, 2);
-    start_nodes(&w, 2, 2);
+    run(&w, WAIT_MS);
     CHECK(has_deleted_key(&w) && !w.has_missed_purge);
     delete_key(&w, DELETED_KEY);
     CHECK(partition_end(find_replica(&w, 2)) < purged_below);

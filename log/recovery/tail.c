@@ -48,6 +48,22 @@ static enum err set_rest_aside(const struct recovery *r, struct segment *s, bool
     return err == E_FULL && !is_last_copy ? E_OK : err;
 }
 
+/* A follower may crash after it has appended a compacted batch, and before it has written the manifest that the batch needs. */
+static bool is_compacted_batch_next(const struct recovery *r, struct segment *s)
+{
+    struct batch_reader reader;
+    struct batch_view v;
+    bool is_next;
+
+    if (r->from->past.clean || !r->from->is_replicated || !r->log->config->cleanup_compact ||
+        segment_open_reader(s, &reader))
+        return false;
+    is_next = !batch_reader_head(&reader, s->row.size, &v) && v.base_offset >= s->row.end &&
+              batch_shows_gap(&v, s->row.end) && !batch_reader_check_crc(&reader, s->row.size, &v);
+    batch_reader_close(&reader);
+    return is_next;
+}
+
 /* A compressed batch with a damaged length looks cut short too. So a single replica sets even that aside. */
 static enum err keep_rest(const struct recovery *r, struct segment *s, enum tail tail, int64_t bytes)
 {
@@ -57,7 +73,8 @@ static enum err keep_rest(const struct recovery *r, struct segment *s, enum tail
 
     if (err)
         return err;
-    if (tail == TAIL_DAMAGED || (tail == TAIL_HAS_HOLE && !has_lost_power(r))) {
+    if ((tail == TAIL_DAMAGED || (tail == TAIL_HAS_HOLE && !has_lost_power(r))) &&
+        !is_compacted_batch_next(r, s)) {
         COVER(log_ends_at_a_damaged_batch);
         TRACE(log->env->io, log_tail_damaged, log->name, (long long)s->row.end);
         return set_rest_aside(r, s, false);

@@ -8,6 +8,8 @@ enum scrub_action {
     /* Gives up the damaged offsets in the range, on the partition's leader. INVALID_REQUEST: there are none. OPERATION_NOT_ATTEMPTED: a
      * repair is running. */
     SCRUB_SKIP,
+    /* Only looks for missing first segments, until StartsLeft is 0. weir 0.3.0 responds with INVALID_REQUEST. */
+    SCRUB_CHECK_STARTS,
 };
 
 enum scrub_outcome {

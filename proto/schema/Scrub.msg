@@ -24,3 +24,5 @@ response
         FirstOffset  int64   0+
         LastOffset   int64   0+
     UnverifiedReplicas  int32  0+  tag=0
+    # How many of the selected partitions SCRUB_CHECK_STARTS has yet to look at.
+    StartsLeft          int32  0+  tag=1

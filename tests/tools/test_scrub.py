@@ -26,9 +26,9 @@ def value(offset):
     return f"record {offset:03} ".encode().ljust(100000, b".")
 
 
-def fill_topic(brokers, replicas, policy="delete"):
+def fill_topic(brokers, replicas, policy="delete", config=None):
     """Makes the partition t-0, with three segments and a batch for each record."""
-    clients.create_topic(brokers, "t", assignment=[replicas], config={"segment.bytes": 1 << 20, "cleanup.policy": policy})
+    clients.create_topic(brokers, "t", assignment=[replicas], config={"segment.bytes": 1 << 20, "cleanup.policy": policy} | (config or {}))
     producer = clients.producer(brokers, {"acks": "all"})
     for offset in range(RECORDS):
         producer.produce("t", value(offset), str(offset))
@@ -128,8 +128,8 @@ def test_the_command_that_status_prints_works_as_printed(cluster):
     assert consume(cluster, RECORDS - 1) == [value(offset) for offset in range(RECORDS) if offset != DAMAGED]
 
 
-def remove_segments(node, *bases):
-    for path in [path for base in bases for path in directory_of(node).glob(f"{base:020}.*")]:
+def remove_segments(node, *bases, files="*"):
+    for path in [path for base in bases for path in directory_of(node).glob(f"{base:020}.{files}")]:
         path.unlink()
 
 
@@ -149,6 +149,15 @@ def test_the_command_that_status_names_accepts_a_missing_start(tmp_path, policy)
     assert "t-0: gave up offsets 0-19" in weir(*command.split(), "--yes").stdout
     assert consume(node, 4) == [value(offset) for offset in range(20, RECORDS)]
     assert "no replica has" not in node.weir("status", code=None).stdout
+
+
+@pytest.mark.parametrize("policy, files", [("delete", "*"), ("delete", "log"), ("compact", "*")])
+def test_segments_that_were_removed_from_running_nodes_are_noticed(cluster, policy, files):
+    fill_topic(cluster, [1, 2, 3], policy, {"min.compaction.lag.ms": 86400000})
+    for node in cluster.nodes:
+        remove_segments(node, 0, 10, files=files)
+    assert "t-0: gave up offsets 0-19" in cluster.weir(ACCEPT, "--yes").stdout
+    assert consume(cluster, 4) == [value(offset) for offset in range(20, RECORDS)]
 
 
 def test_damage_in_the_middle_is_no_missing_start(tmp_path):

@@ -35,6 +35,7 @@ struct target {
     enum stage stage;
     int64_t first, end; /* the missing offsets */
     const char *reason;
+    enum err check_err;       /* with which the leader has refused SCRUB_CHECK_STARTS */
     struct client_call *call; /* to the leader */
 };
 
@@ -123,6 +124,36 @@ static bool read_offset(const struct client_call *call, int64_t *offset)
 
 /* ---- finding the missing starts ---- */
 
+/* A running broker notices a removed file only when it opens that file. */
+static void begin_checks(struct run *run, struct slice topic, int32_t partition)
+{
+    struct ScrubRequest *in = session_request(run->t, API_Scrub);
+    VECTOR(struct replica) asked = {0};
+
+    in->action = SCRUB_CHECK_STARTS;
+    in->topic = topic;
+    in->partition = partition;
+    for (int i = 0; i < run->reachable.n; i++) {
+        const int32_t broker = run->reachable.v[i];
+
+        *vector_add(&run->t->arena, &asked) =
+            (struct replica){.broker = broker, .damage = queue_call(run, broker, API_Scrub, in)};
+    }
+    session_wait(run->t);
+    for (int i = 0; i < asked.n; i++) {
+        const enum err err = read_scrub_error(run, asked.v[i].broker, asked.v[i].damage);
+
+        for (int k = 0; k < run->targets.n; k++)
+            if (run->targets.v[k].leader == asked.v[i].broker)
+                run->targets.v[k].check_err = err;
+    }
+}
+
+static bool is_checking(const struct client_call *scrub)
+{
+    return scrub && !scrub->err && ((const struct ScrubResponse *)scrub->out)->starts_left > 0;
+}
+
 static void send_scrub(struct run *run, struct target *p)
 {
     p->call = queue_scrub(run, p, p->leader);
@@ -135,11 +166,18 @@ static void read_leader_damage(struct run *run, struct target *p)
 
     if (p->leader < 0)
         leave(p, "it has no leader");
-    else if (err && err != E_UNSUPPORTED_VERSION)
+    else if (err == E_UNSUPPORTED_VERSION)
+        p->stage = NOT_MISSING;
+    else if (err)
         leave_for_error(run, p, err);
-    else
-        p->stage =
-            !err && ((const struct ScrubResponse *)p->call->out)->findings.n > 0 ? DAMAGED : NOT_MISSING;
+    else if (((const struct ScrubResponse *)p->call->out)->findings.n > 0)
+        p->stage = DAMAGED;
+    else if (p->check_err == E_INVALID_REQUEST)
+        leave(p, "its leader runs an older weir, where only `weir scrub` looks for removed segments");
+    else if (p->check_err)
+        leave_for_error(run, p, p->check_err);
+    else if (!is_checking(p->call))
+        p->stage = NOT_MISSING;
 }
 
 static void ask_replicas(struct run *run, struct target *p)
@@ -185,12 +223,15 @@ static bool read_answer(struct run *run, const struct replica *r, int64_t from, 
     return true;
 }
 
-/* The partition stays in its stage while the leader still tries a repair. */
+/* The partition stays in its stage while a replica still checks its start, or the leader still tries a repair. */
 static void judge_answers(struct run *run, struct target *p)
 {
     int32_t silent = -1;
     struct answer leader, other;
 
+    for (int i = 0; i < p->replicas.n; i++)
+        if (is_checking(p->replicas.v[i].damage))
+            return;
     if (!read_answer(run, &p->replicas.v[0], 0, &leader)) {
         leave(p, "its leader doesn't say where the log starts");
         return;
@@ -299,7 +340,7 @@ static void run_stage(struct run *run, enum stage stage, step_fn send, step_fn r
         struct target *p = &run->targets.v[i];
 
         if (p->stage == stage && stage < DELETING)
-            leave(p, "its leader still tries to repair it");
+            leave(p, "the brokers still check it, or try to repair it");
         else if (p->stage == stage)
             leave(p, arena_printf(&t->arena, "the brokers are still giving up offsets %lld-%lld",
                                   (long long)p->first, (long long)p->end - 1));
@@ -396,6 +437,7 @@ void missing_starts_accept(struct tool *t, struct slice topic, int32_t partition
     for (const struct view_partition *p = v.partitions; p < v.partitions + v.n_partitions; p++)
         if (!topic.p || (slice_eq(p->topic, topic) && (partition < 0 || p->id == partition)))
             add_target(&run, p);
+    begin_checks(&run, topic, partition);
     run_stage(&run, UNCHECKED, send_scrub, read_leader_damage);
     run_stage(&run, DAMAGED, ask_replicas, judge_answers);
     if (!confirm(&run))

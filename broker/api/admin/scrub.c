@@ -12,7 +12,7 @@ enum { STEP_PARTITIONS = 1024, FINDINGS_PER_LOOP_MAX = 1000 };
 
 struct loop_status {
     uint32_t at; /* store_next() */
-    int32_t offline_dirs, partitions_left, findings_left_out, unverified;
+    int32_t offline_dirs, partitions_left, starts_left, findings_left_out, unverified;
     int64_t bytes_left, bytes_scrubbed;
     VECTOR(struct ScrubResponse_Finding) findings;
 };
@@ -99,8 +99,11 @@ static void visit_partition(struct shard *shard, const struct stored_summary *s)
 
     if (in->action == SCRUB_START)
         store_scrub(shard->owner->store, s->topic, s->index);
+    if (in->action == SCRUB_CHECK_STARTS)
+        store_check_start(shard->owner->store, s->topic, s->index);
     state = store_scrub_status(shard->owner->store, s->topic, s->index);
     status->partitions_left += state.pending;
+    status->starts_left += state.is_start_pending;
     status->bytes_left += state.bytes_left;
     status->unverified +=
         s->user && !partition_is_verified(s->user) && partition_repair_state(s->user) == REPAIR_NONE;
@@ -170,6 +173,7 @@ static void respond_with_status(struct scatter *s)
 
         out->offline_log_dirs = status->offline_dirs;
         out->partitions_left += status->partitions_left;
+        out->starts_left += status->starts_left;
         out->unverified_replicas += status->unverified;
         out->bytes_left += status->bytes_left;
         out->bytes_scrubbed += status->bytes_scrubbed;
@@ -188,8 +192,8 @@ static enum err check_request(const struct request *r, const struct image_topic 
 
     if (!authorize(r, in->action == SCRUB_STATUS ? OP_DESCRIBE : OP_ALTER, RES_CLUSTER, CLUSTER_NAME))
         return E_CLUSTER_AUTHORIZATION_FAILED;
-    if (in->action < SCRUB_STATUS || in->action > SCRUB_SKIP || (!in->topic.p && in->partition >= 0) ||
-        in->first_offset < 0 || in->last_offset == INT64_MAX ||
+    if (in->action < SCRUB_STATUS || in->action > SCRUB_CHECK_STARTS ||
+        (!in->topic.p && in->partition >= 0) || in->first_offset < 0 || in->last_offset == INT64_MAX ||
         (skips && (in->partition < 0 || in->last_offset < in->first_offset)))
         return E_INVALID_REQUEST;
     if (skips && !authorize(r, OP_DELETE, RES_TOPIC, in->topic))

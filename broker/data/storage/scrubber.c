@@ -380,8 +380,8 @@ static void on_stretch_ended(struct store_task *t, enum err err)
     struct log_scrub *x = &sc->stretch;
     const struct throttle_rate rate = max_rate(sc);
     int64_t now = loop_now(sc->loop);
-    bool failed = err && err != E_CANCELED,
-         ended = s && (failed || (!err && !x->is_partial && x->next >= q->end));
+    const bool is_last = x->is_partial ? sc->serving == SCRUB_STARTS : x->next >= q->end;
+    const bool failed = err && err != E_CANCELED, ended = s && (failed || (!err && is_last));
 
     throttle_add(&sc->store->owner->node->throttles->scrubber, &rate, x->bytes_read, now);
     sc->numbers.bytes += (uint64_t)x->bytes;
@@ -407,11 +407,11 @@ static void on_stretch_ended(struct store_task *t, enum err err)
         take_step_soon(sc);
 }
 
-/* A stretch has at most a second's worth of bytes. */
+/* A stretch has at most a second's worth of bytes, and at least one batch. */
 static void start_stretch(struct scrubber *sc, enum scrub_queue kind, struct open_log *o)
 {
     struct queue *q = &sc->queues[kind];
-    int64_t rate = max_rate(sc).bytes;
+    const int64_t bytes = kind == SCRUB_STARTS ? 1 : max_rate(sc).bytes;
 
     ASSERT(sc->state == WAITING && !sc->stopped);
     if (kind == SCRUB_URGENT && q->end == INT64_MAX)
@@ -419,7 +419,7 @@ static void start_stretch(struct scrubber *sc, enum scrub_queue kind, struct ope
     q->end = q->end < log_end(o->log) ? q->end : log_end(o->log);
     sc->serving = kind;
     sc->began_ns = loop_now(sc->loop);
-    log_scrub_init(&sc->stretch, o->log, q->offset, rate < STRETCH_BYTES ? rate : STRETCH_BYTES);
+    log_scrub_init(&sc->stretch, o->log, q->offset, bytes < STRETCH_BYTES ? bytes : STRETCH_BYTES);
     sc->task = (struct store_task){.task = &sc->stretch.task, .done = on_stretch_ended};
     store_task_start(sc->store, o, &sc->task);
 }
@@ -465,6 +465,8 @@ static void take_step(struct scrubber *sc)
     sc->state = WAITING;
     if (sc->stopped) {
         loop_return(sc->stopped);
+    } else if (!list_empty(&sc->queues[SCRUB_STARTS].partitions)) {
+        serve_queue(sc, SCRUB_STARTS);
     } else if (!list_empty(&sc->queues[SCRUB_REQUESTS].partitions)) {
         serve_queue(sc, SCRUB_REQUESTS);
     } else if (!list_empty(&sc->queues[SCRUB_URGENT].partitions)) {
@@ -496,6 +498,16 @@ void store_scrub(struct store *st, struct slice topic, int32_t index)
     wake_up(st->scrubber);
 }
 
+void store_check_start(struct store *st, struct slice topic, int32_t index)
+{
+    struct stored_partition *s = store_find(st, topic, index);
+
+    if (s->fresh || !list_empty(&s->to_scrub[SCRUB_STARTS]))
+        return;
+    list_add(&st->scrubber->queues[SCRUB_STARTS].partitions, &s->to_scrub[SCRUB_STARTS]);
+    wake_up(st->scrubber);
+}
+
 void scrubber_check_log(struct scrubber *sc, struct stored_partition *s, bool after_crash)
 {
     const struct log *log = s->open->log;
@@ -519,6 +531,7 @@ struct scrub_status store_scrub_status(const struct store *st, struct slice topi
 
     return (struct scrub_status){
         .pending = pending,
+        .is_start_pending = !list_empty(&s->to_scrub[SCRUB_STARTS]),
         .bytes_left = pending ? bytes_left(&st->scrubber->queues[SCRUB_REQUESTS], s) : 0,
         .missing_start = s->open ? log_missing_start(s->open->log) : (struct offset_range){0},
         .result = map_get(&st->scrubber->results, s->name)};

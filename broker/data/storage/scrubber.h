@@ -1,8 +1,10 @@
-/* Reads the logs of one serving loop to find damage (log/damage/scrub.h), one short stretch at a time. It has three queues of partitions:
+/* Reads the logs of one serving loop to find damage (log/damage/scrub.h), one short stretch at a time. It has four queues of partitions:
  *
  *     the pass   all partitions, by name, once in log.scrub.interval.ms. Pauses spread the stretches evenly over that time
- *     requests   those that `weir scrub` has asked for. They go first, without pauses
- *     urgent     unscanned logs (log/manifest.h), and the active segments after a crash. They go second, without pauses
+ *     starts     logs whose first segments may have been removed. They go first. The scrubber reads one batch of each segment, and stops
+ *                at the first segment that has more
+ *     requests   those that `weir scrub` has asked for. They go second, without pauses
+ *     urgent     unscanned logs (log/manifest.h), and the active segments after a crash. They go third, without pauses
  *
  * All loops together read at most log.scrub.io.max.bytes.per.second.
  *
@@ -20,7 +22,7 @@
 
 struct scrubber;
 struct stored_partition;
-enum scrub_queue { SCRUB_PASS, SCRUB_REQUESTS, SCRUB_URGENT, SCRUB_QUEUES };
+enum scrub_queue { SCRUB_PASS, SCRUB_STARTS, SCRUB_REQUESTS, SCRUB_URGENT, SCRUB_QUEUES };
 
 struct scrubber *scrubber_new(struct store *st);
 void scrubber_load(struct scrubber *sc); /* reads the file; on the control loop, before the start */
@@ -36,6 +38,7 @@ void scrubber_drop(struct scrubber *sc);
 
 /* Forgets the partition's last result, and scrubs it soon. Does nothing if it is waiting for that already. */
 void store_scrub(struct store *st, struct slice topic, int32_t index);
+void store_check_start(struct store *st, struct slice topic, int32_t index);
 
 struct scrub_result {
     struct ranges damage; /* it may have been repaired since */
@@ -44,6 +47,7 @@ struct scrub_result {
 };
 struct scrub_status {
     bool pending;
+    bool is_start_pending; /* store_check_start() */
     int64_t bytes_left;
     struct offset_range missing_start; /* log_missing_start() */
     const struct scrub_result *result; /* NULL: nothing was found. Valid until the callback returns */

@@ -174,6 +174,18 @@ TEST(scrubber, repeated_requests_add_no_work)
     node_world_drop(w);
 }
 
+/* The search for missing first segments reads only one batch of an intact log. */
+TEST(scrubber, checks_a_start_without_reading_the_log)
+{
+    struct node_world *w = begin("log.scrub.interval.ms=0");
+
+    CHECK_EQ(send_scrub(w, SCRUB_CHECK_STARTS)->starts_left, PARTITIONS);
+    node_run(w, 5000);
+    CHECK_EQ(send_scrub(w, SCRUB_STATUS)->starts_left, 0);
+    CHECK_EQ(numbers(w).bytes / BATCH_BYTES, PARTITIONS);
+    node_world_drop(w);
+}
+
 static const struct ScrubResponse *scrub_now(struct node_world *w)
 {
     (void)send_scrub(w, SCRUB_START);

@@ -127,6 +127,10 @@ static void records_lost(struct world *w)
 {
     *vector_add(&w->arena, &w->view.lost) = (struct view_loss){w->partition.topic, 0, 1470, 1499};
 }
+static void unconfirmed_set_aside(struct world *w)
+{
+    w->brokers[1].unconfirmed_set_aside = true;
+}
 static void records_set_aside(struct world *w)
 {
     static struct slice partition;
@@ -293,6 +297,8 @@ static const struct {
      "broker 2 has set aside possibly acknowledged records that their partitions no longer have (t-0 on "
      "broker 2)",
      "weir-set-aside.committed.*"},
+    {unconfirmed_set_aside, VERDICT_OK, "or when a copy replaces a log that has lost its manifest",
+     "weir-set-aside.unconfirmed.*"},
     {bucket_fails, VERDICT_WARNING, "broker 2 can't use the bucket: why", "bucket.* settings"},
     {bucket_fails_and_a_follower_fills, VERDICT_CRITICAL, "broker 2 can't use the bucket",
      "bucket.* settings"},
@@ -494,7 +500,7 @@ TEST(diagnosis, advises_waiting_while_an_eligible_replica_runs)
     CHECK(!strstr(diagnose(&w->arena, &w->view, "").v[0].next, "wait"));
     w->replicas[0].eligible = true;
     const char *advice = strstr(diagnose(&w->arena, &w->view, "").v[0].next, "wait before you force");
-    CHECK(advice && strstr(advice, "unclean"));
+    CHECK(advice && strstr(advice, "still has its manifest") && strstr(advice, "unclean"));
     heap_drop(w->heap);
 }
 

@@ -8,6 +8,7 @@
 #include "broker/data/replica/log_mark.h"
 #include "broker/request/request.h"
 #include "bucket/format/pack.h"
+#include "log/damage/gaps.h"
 #include "log/manifest.h"
 #include "proto/schema/BackupCopy.h"
 
@@ -68,9 +69,27 @@ static enum err find_leader(const struct piece *x, struct partition **p)
     return err ? err : partition_epoch_check(*p, x->rest.leader_epoch);
 }
 
+/* Each purge leaves a gap. The purge offset alone says too little: a log that has lost its manifest takes its end for that. */
+static bool may_have_purged_from(const struct partition *p, int64_t offset)
+{
+    const struct log *log = partition_log(p);
+
+    for (; offset < partition_purged_below(p); offset = log_segment_row(log, offset)->end)
+        if (log_is_lent(log) || !log_is_verified(log) || offset < log_start(log) || offset >= log_end(log) ||
+            log_may_have_gap_near(log, offset))
+            return true;
+    return false;
+}
+
+/* A log that is in doubt may be the one that is wrong, so the series waits for its verification. */
+static enum err refuse_series(const struct partition *p)
+{
+    return partition_mark(p).is_trusted ? E_SERIES_BROKEN : E_OFFSET_NOT_AVAILABLE;
+}
+
 static bool may_miss_purge(const struct piece *x, const struct partition *p, int32_t rewrites)
 {
-    return x->rest.start_offset < partition_purged_below(p) && partition_mark(p).rewrites != rewrites;
+    return partition_mark(p).rewrites != rewrites && may_have_purged_from(p, x->rest.start_offset);
 }
 
 static bool has_log_changed(const struct piece *x, const struct partition *p)
@@ -133,8 +152,7 @@ static enum err prove_series(struct piece *x, const struct partition *p)
         err = records_walk(&x->reader, p, match_last_batch, &x->rest);
     if (err || x->rest.last_digest < 0)
         return err;
-    /* A log that is in doubt may be the one that is wrong. */
-    return partition_mark(p).is_trusted ? E_SERIES_BROKEN : E_OFFSET_NOT_AVAILABLE;
+    return refuse_series(p);
 }
 
 static void continue_piece(struct record_reader *reader)
@@ -146,7 +164,7 @@ static void continue_piece(struct record_reader *reader)
     if (!err && x->rest.last_digest >= 0)
         err = prove_series(x, p);
     if (!err && !x->rest.is_base && may_miss_purge(x, p, x->rest.rewrites))
-        err = E_SERIES_BROKEN;
+        err = refuse_series(p);
     if (err == E_PENDING)
         return;
     if (err || x->rest.start_offset == x->rest.end_offset) {

@@ -382,6 +382,34 @@ TEST_LONG_EACH(missed_purges, purges_wait_for_the_backup, limits)
     s3_server_drop(server);
 }
 
+static const char *const compaction_lags_ms[] = {"0", "86400000"};
+
+/* The manifest is lost while the backup is behind. The backup needs a new base only if compaction has left a gap in what the backup lacks. */
+TEST_LONG_EACH(missed_purges, a_log_without_gaps_continues_its_backup, compaction_lags_ms)
+{
+    const bool purges = strcmp(*row, "0") == 0;
+    struct world w;
+
+    BEGIN(&w, 1, S3_SERVER_SETTINGS, "backup.interval.ms=2000", NO_WAIT);
+    struct s3_server *server = s3_server_new(w.nodes.sim);
+    three_nodes_set(&w.nodes, "min.compaction.lag.ms", *row);
+    produce(&w, DELETED_KEY, SLICE("v"), false);
+    produce(&w, "last of the backup", SLICE("v"), false);
+    run(&w, WAIT_MS);
+    s3_server_outage(server, S3_ALL_NODES, S3_REFUSES);
+    delete_key(&w, DELETED_KEY);
+    CHECK_EQ(has_purged(&w, 0), purges);
+    three_nodes_stop(&w.nodes, 0);
+    three_nodes_remove_files(&w.nodes, 0, "weir-manifest");
+    s3_server_outage(server, S3_ALL_NODES, S3_UP);
+    start_nodes(&w, 0, 0);
+    run(&w, WAIT_MS);
+    CHECK_EQ(find_replica(&w, 0)->purge_wait.backup_end, partition_end(find_replica(&w, 0)));
+    CHECK_EQ(three_nodes_log_count(&w.nodes, 0, TR_backup_new_base), purges);
+    three_nodes_drop(&w.nodes);
+    s3_server_drop(server);
+}
+
 /* Kafka has purged a key on node 1, but not on node 0, and both logs get their end as their purge offset. A new replica copies the value
  * from node 0, and the rest from node 1. */
 TEST_LONG(missed_purges, an_equal_purge_offset_of_another_leader_proves_nothing)

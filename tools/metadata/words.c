@@ -143,7 +143,7 @@ static void report_token_change(void *arg, const struct image_token *before, con
     const char *was = before ? token_text(&before->token, a) : NULL;
     const char *is = after ? token_text(&after->token, a) : NULL;
 
-    ASSERT(before || after);
+    ASSERT(was || is);
     if (!was || !is || strcmp(was, is) != 0)
         report_change(w, "token", arena_str(a, (before ? before : after)->token.token_id), "token", was, is,
                       arena_printf(a, "%s: %s",

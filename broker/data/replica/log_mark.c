@@ -1,5 +1,6 @@
 #include "broker/data/replica/log_mark.h"
 #include "broker/data/replica/partitions_internal.h"
+#include "log/damage/gaps.h"
 #include "metadata/kinds/tiers.h"
 
 struct log_mark partition_mark(const struct partition *p)
@@ -53,4 +54,16 @@ void partitions_hold_removals(struct serving_loop *owner, bool is_on)
 void partition_delay_compaction(struct partition *p, int64_t ms)
 {
     store_hold_compaction(p->all->store, p->open, ms);
+}
+
+/* Each purge leaves a gap. The purge offset alone says too little: a log that has lost its manifest takes its end for that. */
+bool partition_may_have_purged_from(const struct partition *p, int64_t offset)
+{
+    const struct log *log = p->log;
+
+    for (; offset < partition_purged_below(p); offset = log_segment_row(log, offset)->end)
+        if (log_is_lent(log) || !log_is_verified(log) || offset < log_start(log) || offset >= log_end(log) ||
+            log_may_have_gap_near(log, offset))
+            return true;
+    return false;
 }

@@ -31,3 +31,5 @@ void partitions_hold_removals(struct serving_loop *owner, bool is_on);
 void partition_delay_compaction(struct partition *p, int64_t ms);
 /* The backup has the records before `end`, so their purges no longer wait for it (purge_wait.c). */
 void partition_note_backup(struct partition *p, int64_t end);
+/* False if the log lacks no tombstone or marker from `offset` on. */
+bool partition_may_have_purged_from(const struct partition *p, int64_t offset);

@@ -8,7 +8,6 @@
 #include "broker/data/replica/log_mark.h"
 #include "broker/request/request.h"
 #include "bucket/format/pack.h"
-#include "log/damage/gaps.h"
 #include "log/manifest.h"
 #include "proto/schema/BackupCopy.h"
 
@@ -69,18 +68,6 @@ static enum err find_leader(const struct piece *x, struct partition **p)
     return err ? err : partition_epoch_check(*p, x->rest.leader_epoch);
 }
 
-/* Each purge leaves a gap. The purge offset alone says too little: a log that has lost its manifest takes its end for that. */
-static bool may_have_purged_from(const struct partition *p, int64_t offset)
-{
-    const struct log *log = partition_log(p);
-
-    for (; offset < partition_purged_below(p); offset = log_segment_row(log, offset)->end)
-        if (log_is_lent(log) || !log_is_verified(log) || offset < log_start(log) || offset >= log_end(log) ||
-            log_may_have_gap_near(log, offset))
-            return true;
-    return false;
-}
-
 /* A log that is in doubt may be the one that is wrong, so the series waits for its verification. */
 static enum err refuse_series(const struct partition *p)
 {
@@ -89,7 +76,7 @@ static enum err refuse_series(const struct partition *p)
 
 static bool may_miss_purge(const struct piece *x, const struct partition *p, int32_t rewrites)
 {
-    return partition_mark(p).rewrites != rewrites && may_have_purged_from(p, x->rest.start_offset);
+    return partition_mark(p).rewrites != rewrites && partition_may_have_purged_from(p, x->rest.start_offset);
 }
 
 static bool has_log_changed(const struct piece *x, const struct partition *p)

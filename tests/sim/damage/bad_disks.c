@@ -44,6 +44,7 @@ struct bad_disks {
     int only_node;
     uint32_t kinds; /* a bit for each kind of fault that this seed has */
     bool hits_several, hides_damage;
+    bool has_removed_all_manifests;
     VECTOR(struct hole) holes;
     int64_t next_look;
     int64_t scrubbed_ns; /* the turn lasts at least until then */
@@ -210,6 +211,42 @@ static bool add_hole(struct bad_disks *b, const struct file_fault *f)
     return false;
 }
 
+/* ---- logs that have to be believed ---- */
+
+/* True if the fault may take whole batches from the segment, and leave valid ones or nothing in their place. */
+static bool may_pass_for_compaction(const struct file_fault *f, const struct stored_segment *segment)
+{
+    struct slice rest = slice_of(segment->bytes.p, MIN((size_t)f->from, segment->bytes.len));
+    struct batch_view v;
+
+    while (rest.len > 0 && batch_next(&rest, &v) == E_OK)
+        continue;
+    return file_fault_hits(f, segment->path) && rest.len == 0 &&
+           (f->kind == FILE_FAULT_misdirected_write || f->kind == FILE_FAULT_cut ||
+            f->kind >= FILE_FAULT_replaced);
+}
+
+/* Only a comparison could show such a fault in a compacted log that Kafka has left. So it is outside the fault model. */
+static bool hides_in_believed_log(struct bad_disks *b, const struct file_fault *f)
+{
+    for (int i = 0; i < b->view.n_partitions && b->has_removed_all_manifests; i++) {
+        const struct viewed_partition *p = &b->view.partitions[i];
+        bool may_pass = false, may_be_believed = false;
+
+        for (int node = 1; node <= b->view.n && p->name.compacted; node++) {
+            const struct replica_files r = replica_files_read(b->s, &b->scratch, node, &p->name);
+
+            may_be_believed |= node != f->node && r.dir && !cluster_watch_is_verified(&r);
+            for (int k = 0; k < r.segments.n && node == f->node; k++)
+                may_pass |=
+                    may_pass_for_compaction(f, &r.segments.v[k]) && (f->spared || !file_fault_hits(f, r.dir));
+        }
+        if (may_pass && may_be_believed)
+            return true;
+    }
+    return false;
+}
+
 /* ---- damage ---- */
 
 static void apply_fault(struct bad_disks *b, const struct file_fault *f)
@@ -273,7 +310,8 @@ static bool try_fault(struct bad_disks *b, const struct file_fault *f)
 {
     struct machine *m = &b->machines[f->node];
 
-    if (b->view.absent & NODE_BIT(f->node) || !misdirected_admit(&m->misdirected, b->heap, f) ||
+    if (b->view.absent & NODE_BIT(f->node) || hides_in_believed_log(b, f) ||
+        !misdirected_admit(&m->misdirected, b->heap, f) ||
         !(b->hits_several ? add_hole(b, f) : is_within_rafts_model(b, f)))
         return false;
     sim_damage_begin(b->s, f->node); /* what the node has done so far, it has done with intact disks */
@@ -428,7 +466,8 @@ void bad_disks_remove_all_manifests(struct bad_disks *b)
     for (int node = 1; node <= b->view.n && !b->hits_several; node++) {
         struct stored_files files = stored_files_list(b->s, &b->scratch, node, DISKS_ROOT, "/weir-");
 
-        sim_note(b->s, "OPERATOR on node %d: upgrades it from a version without manifests", node);
+        sim_note(b->s, "OPERATOR on node %d: removes the manifests, as Kafka does", node);
+        b->has_removed_all_manifests = true;
         for (int i = 0; i < files.n; i++)
             if (strstr(files.v[i].path, "/weir-manifest") || strstr(files.v[i].path, "/weir-epoch"))
                 (void)sim_file_remove(b->s, node, files.v[i].path);

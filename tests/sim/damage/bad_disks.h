@@ -1,5 +1,5 @@
 /* The injector of damage. It has one rule: ONE NODE'S DISKS MAY SUFFER ANYTHING (file_faults.def), whether it runs or not.
- * misdirected.h has the one fault that is left out.
+ * Two faults are left out. One is in misdirected.h. The other is a loss that looks like compaction, after all manifests were removed.
  *
  * Its turn ends when all replicas are whole (cluster_watch.h). If more than the bytes of their segments was hit, the node must also have
  * started again, and so have read its files. The replicas of topics that cluster_watch.h doesn't follow aren't compared, but

@@ -218,17 +218,33 @@ static bool has_only_outdated(const struct replica_files *r, int64_t first, int6
     return keys.n == 0 && r->end >= end;
 }
 
+/* Returns false unless the replica has one manifest, and that is verified. Drop *m in any case. */
+static bool read_verified_manifest(const struct replica_files *r, struct manifest *m)
+{
+    const struct stored_files files = stored_files_list(r->s, r->arena, r->node, r->dir, MANIFEST_PREFIX);
+
+    return manifest_decode(
+               r->arena->heap,
+               files.n == 1 ? stored_file_read(r->s, r->arena, r->node, files.v[0].path) : SLICE(""), m) &&
+           m->doubt == DOUBT_NONE;
+}
+
+bool cluster_watch_is_verified(const struct replica_files *r)
+{
+    struct manifest m;
+    const bool is = read_verified_manifest(r, &m);
+
+    manifest_drop(&m);
+    return is;
+}
+
 static bool ends_as_in_manifest(const struct replica_files *r, const struct stored_segment *s)
 {
-    struct stored_files files = stored_files_list(r->s, r->arena, r->node, r->dir, MANIFEST_PREFIX);
     const struct manifest_row *row;
     struct manifest m;
-    bool does;
+    const bool does =
+        read_verified_manifest(r, &m) && (row = manifest_find_row(&m, s->base)) && row->end == s->end;
 
-    if (files.n != 1)
-        return false;
-    does = manifest_decode(r->arena->heap, stored_file_read(r->s, r->arena, r->node, files.v[0].path), &m) &&
-           m.doubt == DOUBT_NONE && (row = manifest_find_row(&m, s->base)) && row->end == s->end;
     manifest_drop(&m);
     return does;
 }

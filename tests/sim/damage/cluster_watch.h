@@ -55,3 +55,4 @@ const char *cluster_watch_find_flaw(const struct cluster_watch *v, const struct 
                                     struct arena *a);
 /* True if all voters run, vote, and have committed their whole logs. */
 bool cluster_watch_has_all_voters(const struct cluster_watch *v);
+bool cluster_watch_is_verified(const struct replica_files *r); /* by its manifest; it must have a folder */

@@ -463,3 +463,24 @@ TEST_LONG(manifest, a_power_cut_after_a_killed_retention_is_no_damage)
         for (int kill_at = 1; crash_twice(kill_at, cut_at);)
             kill_at++;
 }
+
+static const struct {
+    enum log_doubt doubt;
+    uint8_t flags;
+} doubts[] = {
+    {DOUBT_NONE, 0x00}, {DOUBT_FROM_KAFKA, 0x11}, {DOUBT_MISSED_PURGE, 0x21}, {DOUBT_NO_MANIFEST, 0x01}};
+
+/* The file keeps why a log is unverified. weir 0.3.0 reads and writes only the lowest bit, which alone means the most serious doubt. */
+TEST_EACH(manifest, the_flags_keep_the_doubt, doubts)
+{
+    enum { FLAGS_AT = 22 };
+    struct heap *heap = heap_new(true);
+    struct manifest back,
+        m = {.doubt = row->doubt, .tip = {.generation = 1, .active.row = manifest_row_empty(0)}};
+    struct bytes file = {.heap = heap};
+
+    manifest_encode(&m, &file);
+    CHECK_EQ(file.p[FLAGS_AT], row->flags);
+    CHECK(manifest_decode(heap, bytes_slice(&file), &back) && back.doubt == row->doubt);
+    heap_drop(heap);
+}

@@ -410,6 +410,30 @@ TEST_LONG_EACH(missed_purges, a_log_without_gaps_continues_its_backup, compactio
     s3_server_drop(server);
 }
 
+/* A log loses a record that the backup has, and grows beyond that offset again. No purge shows that, but the last batch's digest does. */
+TEST_LONG(missed_purges, a_log_with_another_last_batch_gets_a_new_base)
+{
+    struct world w;
+
+    BEGIN(&w, 1, S3_SERVER_SETTINGS, "backup.interval.ms=2000");
+    struct s3_server *server = s3_server_new(w.nodes.sim);
+    three_nodes_set(&w.nodes, "min.compaction.lag.ms", "86400000");
+    produce(&w, "lost", SLICE("v"), false);
+    run(&w, WAIT_MS);
+    s3_server_outage(server, S3_ALL_NODES, S3_REFUSES);
+    weir_node_crash(w.nodes.v[0], SIM_PROCESS);
+    three_nodes_remove_files(&w.nodes, 0, "/t-0/");
+    three_nodes_remove_files(&w.nodes, 0, "-checkpoint");
+    start_nodes(&w, 0, 0);
+    produce(&w, "in its place", SLICE("v"), false);
+    produce(&w, "later", SLICE("v"), false);
+    s3_server_outage(server, S3_ALL_NODES, S3_UP);
+    run(&w, 2 * WAIT_MS);
+    CHECK_EQ(three_nodes_log_count(&w.nodes, 0, TR_backup_new_base), 1);
+    three_nodes_drop(&w.nodes);
+    s3_server_drop(server);
+}
+
 /* Kafka has purged a key on node 1, but not on node 0, and both logs get their end as their purge offset. A new replica copies the value
  * from node 0, and the rest from node 1. */
 TEST_LONG(missed_purges, an_equal_purge_offset_of_another_leader_proves_nothing)

@@ -384,8 +384,10 @@ static void remove_partition_dir(struct loop *loop, void *arg)
     CHECK_OK(path_remove(arg, "/data/0/t-0"));
 }
 
+static const bool loses_tips[] = {false, true}; /* then only the recovery point shows the loss */
+
 /* A partition whose directory is gone after a stop doesn't start empty: its offsets count as damaged, and aren't used again. */
-TEST(loading, missing_partition_directory_is_damage)
+TEST_EACH(loading, missing_partition_directory_is_damage, loses_tips)
 {
     struct node_world *w = begin(31, 1);
     const struct ranges *damage;
@@ -398,6 +400,8 @@ TEST(loading, missing_partition_directory_is_damage)
     io = sim_node(w->sim, 1);
     CHECK(sim_call(w->sim, io, LOOP_DISK, remove_partition_dir, io));
     sim_crash(w->sim, 1, SIM_PROCESS);
+    if (*row)
+        CHECK_OK(sim_file_remove(w->sim, 1, "/data/0/weir-manifest-checkpoint"));
     node_world_start(w);
     CHECK_EQ(node_produce(w, "t", 0, &ONE)->base_offset, 3);
     damage = log_damage(store_find(store_of(w), SLICE("t"), 0)->open->log);

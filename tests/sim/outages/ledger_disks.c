@@ -1,5 +1,6 @@
 /* Finds the copies of records on the disks, also behind damage. */
 #include "ledger_internal.h"
+#include "log/manifest_file.h"
 #include "proto/schema/Fetch.h"
 #include <stdlib.h>
 #include <sys/param.h>
@@ -144,10 +145,30 @@ static int64_t find_next_base(const struct stored_files *files, int i)
     return INT64_MAX;
 }
 
+/* Compaction merges segments, so a file may reach beyond the next one. That is no part of the log if the manifest names the next one too. */
+static bool ends_at_next_segment(struct ledger *l, int node, const struct stored_files *files, int i)
+{
+    const char *path = files->v[i].path;
+    const size_t name_at = (size_t)(strrchr(path, '/') + 1 - path);
+    const int64_t next = find_next_base(files, i);
+    int n_manifests = 0;
+    bool names_next = false;
+    struct manifest m;
+
+    while (next < INT64_MAX && ++i < files->n && strncmp(files->v[i].path, path, name_at) == 0) {
+        if (manifest_parse_name(files->v[i].path + name_at) == 0)
+            continue;
+        n_manifests++;
+        names_next = manifest_decode(l->scratch.heap,
+                                     stored_file_read(l->s, &l->scratch, node, files->v[i].path), &m) &&
+                     manifest_find_row(&m, next);
+        manifest_drop(&m);
+    }
+    return n_manifests == 1 && names_next;
+}
+
 void ledger_see_replica(struct ledger *l, struct account *a, int node, bool after_fault)
 {
-    /* What a misdirected write has put into an older segment is no copy. But compaction merges segments. */
-    const bool may_have_strays = !is_intact(l, node) && !a->partition->name.compacted;
     struct stored_files files;
     const char *copy_dir = NULL; /* the log directory to which it moves */
     int folders = 0;
@@ -173,6 +194,10 @@ void ledger_see_replica(struct ledger *l, struct account *a, int node, bool afte
             continue;
         if (folders > 1 && copy_dir && path_is_within(path, copy_dir))
             continue;
+        /* What a fault has left in an older segment is no copy. */
+        const bool may_have_strays = !is_intact(l, node) && (!a->partition->name.compacted ||
+                                                             ends_at_next_segment(l, node, &files, i));
+
         if (ledger_is_segment(path) && (is_intact(l, node) || !path_ends_with(path, ".cleaned")))
             see_file(l, a, node, path, may_have_strays ? find_next_base(&files, i) : INT64_MAX,
                      after_fault ? NODE_BIT(node) : 0);

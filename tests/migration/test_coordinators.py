@@ -4,6 +4,7 @@ A story is what the clients of one group or transactional id do. At each `yield`
 Each story begins once in every placement. Meanwhile both brokers compact their replicas of the coordinators' topics."""
 import base64
 import itertools
+import os
 import re
 import struct
 
@@ -442,6 +443,7 @@ def check_prepared_transactions(c):
         producer.PARTITIONS = {"lone": [0]}
         producer.write(1, [0])
         third.pause()
+        os.waitid(os.P_PID, third.popen.pid, os.WSTOPPED | os.WNOWAIT)  # on a busy machine, a thread could still write the marker
         producer.end(commit=True)
         c.move({TRANSACTIONS: second})
         producer.wait_for_state("PrepareCommit")

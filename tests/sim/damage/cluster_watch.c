@@ -62,14 +62,15 @@ static void read_image(struct cluster_watch *v, const struct image *image)
     }
 }
 
+/* A controller may stop before it has replayed what it has committed. The other nodes act on those records all the same. */
 static void after_event(struct sim_watcher *w)
 {
     struct cluster_watch *v = container_of(w, struct cluster_watch, watcher);
 
-    for (int node = 1; node <= VIEW_VOTERS; node++) {
+    for (int node = 1; node <= v->n; node++) {
         const struct control *c = control_of(v, node);
 
-        if (c && c->leads && ctl_image(c->ctl)->offset > v->offset)
+        if (c && (c->leads || v->nodes[node]->ready) && ctl_image(c->ctl)->offset > v->offset)
             read_image(v, ctl_image(c->ctl));
     }
 }

@@ -89,7 +89,6 @@ static void on_stretch_read(struct msg *call)
 /* Lowers *end to the high watermark. Fails if the next offset isn't committed, or is in doubt. */
 static enum err limit_to_trusted(struct batch_export *e, const struct partition *p, int64_t *end)
 {
-
     if (e->offset < log_start(p->log))
         return refuse(e, E_OFFSET_OUT_OF_RANGE, "its leader no longer has the records");
     if (!log_is_verified(p->log) || records_may_be_lost(p, e->offset, true))

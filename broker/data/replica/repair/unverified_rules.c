@@ -90,7 +90,7 @@ static bool is_end_out_of_reach(const struct unverified_case *c)
 
 /* ---- rules 3 to 5 ---- */
 
-/* The repair of lasting damage may need this log to be verified first. */
+/* A replica whose repair is stuck isn't awaited: that repair may need our log as its source, so both would wait for ever. */
 static bool is_usable(const struct replica_facts *other)
 {
     return other->has_answered && (!other->is_damaged || other->is_repairing);

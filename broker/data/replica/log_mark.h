@@ -31,5 +31,8 @@ void partitions_hold_removals(struct serving_loop *owner, bool is_on);
 void partition_delay_compaction(struct partition *p, int64_t ms);
 /* The backup has the records before `end`, so their purges no longer wait for it (purge_wait.c). */
 void partition_note_backup(struct partition *p, int64_t end);
+/* The bucket lacks a tiered object of the partition. This replica soon checks all objects whose records it still has, and uploads the missing
+ * ones again. Calls that follow each other closely cost one check. */
+void partition_recheck_tier(struct partition *p);
 /* False if the log lacks no tombstone or marker from `offset` on. */
 bool partition_may_have_purged_from(const struct partition *p, int64_t offset);

@@ -1,5 +1,6 @@
 #include "broker/data/replica/tier/local_tier.h"
 #include "base/cover.h"
+#include "broker/data/replica/log_mark.h"
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/replica/tier/past_reader.h"
 #include "broker/data/replica/tier/tier.h"
@@ -450,6 +451,12 @@ int64_t local_tier_retention_end(struct partition *p)
     start_job_if_needed(t, tier);
     end = end < p->rep.hw ? end : p->rep.hw;
     return end > log_start(p->log) ? end : log_start(p->log);
+}
+
+void partition_recheck_tier(struct partition *p)
+{
+    if (find_or_add(p))
+        p->local_tier->read_end = 0;
 }
 
 bool local_tier_awaits_past(struct partition *p)

@@ -23,6 +23,7 @@ struct s3_server {
     struct s3_faults faults;
     enum s3_outage outages[SIM_NODES_MAX];
     int64_t late_until;
+    int64_t bytes, bytes_max;
     s3_hook hook;
     void *hook_arg;
 };
@@ -89,6 +90,7 @@ void s3_server_remove(struct s3_server *server, const char *key)
 
     if (index < 0)
         return;
+    server->bytes -= (int64_t)server->objects.v[index].object->content.len;
     heap_free(server->heap, server->objects.v[index].object);
     vector_remove(&server->objects, index, 1);
 }
@@ -98,10 +100,10 @@ static struct s3_object *new_object(struct s3_server *server, int node, const ch
     const size_t key_bytes = strlen(key) + 1;
     struct s3_object *o = heap_resize(server->heap, NULL, sizeof(*o) + key_bytes + content.len);
 
-    o->key = memcpy(o + 1, key, key_bytes);
-    o->content = slice_copy_to((char *)(o + 1) + key_bytes, content);
-    o->writer = node;
-    o->written_at = sim_now(server->sim);
+    *o = (struct s3_object){.key = memcpy(o + 1, key, key_bytes),
+                            .content = slice_copy_to((char *)(o + 1) + key_bytes, content),
+                            .writer = node,
+                            .written_at = sim_now(server->sim)};
     return o;
 }
 
@@ -111,6 +113,7 @@ static void store(struct s3_server *server, struct s3_object *o)
 
     s3_server_remove(server, o->key);
     *vector_insert(server->heap, &server->objects, first_from(server, rank)) = (struct stored){rank, o};
+    server->bytes += (int64_t)o->content.len;
 }
 
 void s3_server_put(struct s3_server *server, const char *key, struct slice content)
@@ -118,7 +121,56 @@ void s3_server_put(struct s3_server *server, const char *key, struct slice conte
     store(server, new_object(server, 0, key, content));
 }
 
+void s3_server_archive(struct s3_server *server, const char *key, bool is_archived)
+{
+    const int index = index_of(server, key);
+
+    if (index >= 0)
+        server->objects.v[index].object->is_archived = is_archived;
+}
+
+void s3_server_hide(struct s3_server *server, const char *key, int64_t until_ns)
+{
+    const int index = index_of(server, key);
+
+    if (index >= 0)
+        server->objects.v[index].object->hidden_until = until_ns;
+}
+
+int s3_server_apply_rule(struct s3_server *server, enum s3_rule rule, const char *prefix, int64_t before_ns)
+{
+    int n = 0;
+
+    for (int i = server->objects.n; i-- > 0;) {
+        struct s3_object *o = server->objects.v[i].object;
+
+        if (o->written_at >= before_ns || !slice_starts_with(SLICE(o->key), prefix))
+            continue;
+        n++;
+        if (rule == S3_ARCHIVE)
+            o->is_archived = true;
+        else
+            s3_server_remove(server, o->key);
+    }
+    return n;
+}
+
 /* ---- requests; each returns the status ---- */
+
+static bool is_visible(const struct s3_server *server, const struct s3_object *o)
+{
+    return o && o->hidden_until <= sim_now(server->sim);
+}
+
+/* Returns when something that stalls now takes effect. */
+static int64_t draw_late_time(struct s3_server *server)
+{
+    const int64_t at = sim_now(server->sim) + world_draw(server->sim, server->faults.stall);
+
+    if (at > server->late_until)
+        server->late_until = at;
+    return at;
+}
 
 static void flip_bit(struct sim *s, struct slice bytes)
 {
@@ -135,6 +187,14 @@ static int refuse(struct bytes *body, int status, const char *code)
     return status;
 }
 
+/* Returns 0 if the object can be read. */
+static int refuse_reading(const struct s3_server *server, const struct s3_object *o, struct bytes *body)
+{
+    if (!is_visible(server, o))
+        return refuse(body, 404, "NoSuchKey");
+    return o->is_archived ? refuse(body, 403, "InvalidObjectState") : 0;
+}
+
 static void announce(const struct request *r, struct slice content)
 {
     static const char *const VERBS[] = {"writes", "removes", "reads", "lists"};
@@ -149,12 +209,21 @@ static int serve_put(const struct request *r, struct bytes *body)
     struct s3_server *server = r->server;
     const struct s3_object *source = *r->source ? s3_server_find(server, r->source) : NULL;
     const bool is_damaged = !*r->source && sim_chance(server->sim, server->faults.request_damage_ppm);
+    const struct s3_object *old = s3_server_find(server, r->key);
+    const struct slice content = source ? source->content : r->content;
+    const int64_t growth = (int64_t)content.len - (old ? (int64_t)old->content.len : 0);
+    const int refusal = *r->source ? refuse_reading(server, source, body) : 0;
 
-    if (*r->source && !source)
-        return refuse(body, 404, "NoSuchKey");
+    if (refusal)
+        return refusal;
+    if (server->bytes_max >= 0 && server->bytes + growth > server->bytes_max)
+        return sim_below(server->sim, 2) ? refuse(body, 507, "XMinioStorageFull")
+                                         : refuse(body, 403, "QuotaExceeded");
     if (is_damaged && r->has_hash)
         return refuse(body, 400, "BadDigest");
-    struct s3_object *o = new_object(server, r->node, r->key, source ? source->content : r->content);
+    struct s3_object *o = new_object(server, r->node, r->key, content);
+    if (!old && sim_chance(server->sim, server->faults.delay_ppm))
+        o->hidden_until = draw_late_time(server);
     if (is_damaged)
         flip_bit(server->sim, o->content);
     announce(r, o->content);
@@ -172,9 +241,10 @@ static int serve_get(const struct request *r, struct bytes *body)
     const struct s3_object *o = s3_server_find(server, r->key);
     const uint64_t damage = sim_chance(s, server->faults.damage_ppm) ? sim_below(s, INTACT) : INTACT;
     const size_t at = (size_t)r->range.at;
+    const int refusal = refuse_reading(server, o, body);
 
-    if (!o)
-        return refuse(body, 404, "NoSuchKey");
+    if (refusal)
+        return refusal;
     if (damage != INTACT)
         sim_note(s, "bucket: the response is damaged");
     if (damage == OTHER)
@@ -193,16 +263,19 @@ static bool add_entry(const struct request *r, int index, struct bytes *body)
 {
     const struct s3_object *o = s3_server_at(r->server, index);
 
-    if (!slice_starts_with(SLICE(o->key), r->key))
+    if (!is_visible(r->server, o) || !slice_starts_with(SLICE(o->key), r->key))
         return false;
     const char *slash = r->lists_folders ? strchr(o->key + strlen(r->key), '/') : NULL;
     if (!slash) {
-        bytes_printf(body, "<Contents><Key>%s</Key><Size>%zu</Size></Contents>", o->key, o->content.len);
+        bytes_printf(body,
+                     "<Contents><Key>%s</Key><Size>%zu</Size><StorageClass>%s</StorageClass></Contents>",
+                     o->key, o->content.len, o->is_archived ? "GLACIER" : "STANDARD");
         return true;
     }
     const int len = (int)(slash + 1 - o->key);
     for (int i = 0; i < index; i++)
-        if (strncmp(s3_server_at(r->server, i)->key, o->key, (size_t)len) == 0)
+        if (is_visible(r->server, s3_server_at(r->server, i)) &&
+            strncmp(s3_server_at(r->server, i)->key, o->key, (size_t)len) == 0)
             return false;
     bytes_printf(body, "<CommonPrefixes><Prefix>%.*s</Prefix></CommonPrefixes>", len, o->key);
     return true;
@@ -268,13 +341,10 @@ static void serve_late(const struct request *r)
 {
     struct s3_server *server = r->server;
     struct request *copy = heap_alloc(server->heap, sizeof(*copy) + r->content.len);
-    const int64_t at = sim_now(server->sim) + world_draw(server->sim, server->faults.stall);
 
     *copy = *r;
     copy->content = slice_copy_to(copy + 1, r->content);
-    if (at > server->late_until)
-        server->late_until = at;
-    world_at(server->sim, at, on_late_request, copy, 0);
+    world_at(server->sim, draw_late_time(server), on_late_request, copy, 0);
 }
 
 /* ---- HTTP ---- */
@@ -368,6 +438,7 @@ struct s3_server *s3_server_new(struct sim *s)
 
     server->sim = s;
     server->heap = heap;
+    server->bytes_max = -1;
     sim_http_set(s, exchange, server);
     return server;
 }
@@ -389,8 +460,19 @@ void s3_server_outage(struct s3_server *server, int node, enum s3_outage outage)
             server->outages[i] = outage;
 }
 
+void s3_server_limit(struct s3_server *server, int64_t bytes)
+{
+    server->bytes_max = bytes;
+}
+
+int64_t s3_server_bytes(const struct s3_server *server)
+{
+    return server->bytes;
+}
+
 int64_t s3_server_calm(struct s3_server *server)
 {
+    server->bytes_max = -1;
     server->faults = (struct s3_faults){0};
     s3_server_outage(server, S3_ALL_NODES, S3_UP);
     return server->late_until > sim_now(server->sim) ? server->late_until : sim_now(server->sim);

@@ -39,6 +39,24 @@ bool restore_check_bucket(struct restore *r, const struct bucket_call *c, enum e
     return !err || restore_fail(r, err, "%s", c->why);
 }
 
+bool restore_fail_topic(struct restore *r, struct restored_topic *t, enum err err, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    const char *why = format_sentence(r, format, args);
+    va_end(args);
+    if (t)
+        t->failure = why;
+    return restore_fail(r, err, "%s", why);
+}
+
+bool restore_check_read(struct restore *r, struct restored_topic *t, const struct bucket_call *c,
+                        enum err err)
+{
+    return restore_check_bucket(r, c, err);
+}
+
 void restore_note(struct restore *r, const char *format, ...)
 {
     va_list args;
@@ -152,6 +170,11 @@ bool restore_await_retry(struct restore *r, const char *subject, struct refusal 
     io_sleep(r->o.io,
              (stalled_ms / 4 < RETRY_MAX_MS ? stalled_ms / 4 + RETRY_MIN_MS : RETRY_MAX_MS) * NS_PER_MS);
     return true;
+}
+
+bool restore_await_topic(struct restore *r, struct restored_topic *t, const char *subject, struct refusal why)
+{
+    return restore_await_retry(r, subject, why) && restore_update_topics(r);
 }
 
 void restore_init_call(struct restore *r, struct client_call *call, struct client_route route, int16_t api,

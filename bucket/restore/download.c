@@ -75,6 +75,10 @@ static void plan_wave(const struct download *d, int *at, struct wave *w)
     const struct restore *r = d->restore;
 
     for (int64_t bytes = 0; *at < d->n && bytes < WAVE_BYTES && w->n < WAVE_SPANS;) {
+        if (has_failed(d->v[*at].partition->topic)) {
+            ++*at;
+            continue;
+        }
         struct span *s = vector_add(r->heap, w);
 
         *s = (struct span){.v = &d->v[*at], .n = 1, .call = r->source, .bytes.heap = r->heap};
@@ -109,7 +113,7 @@ static enum err read_span(const struct download *d, struct span *s)
     heap_free(s->call.heap, runs);
     if (d->lose && object_is_lost(s->err))
         s->err = find_lost_runs(d, s);
-    return s->err;
+    return object_is_lost(s->err) ? E_OK : s->err;
 }
 
 /* Lost offsets may have had a transaction's marker, and the producer's next marker must not count in its place. So producers get other
@@ -126,11 +130,23 @@ static void hand_on_run(struct download *d, const struct wanted_run *wanted, str
     struct restored_partition *p = wanted->partition;
     struct batch_view batch;
 
-    while (!d->restore->err && batch_next(&batches, &batch) == E_OK) {
+    while (!d->restore->err && !has_failed(p->topic) && batch_next(&batches, &batch) == E_OK) {
         if (batch.producer_id >= 0)
             batch_producer_id_set(&batch, new_producer_id(batch.producer_id, wanted->hole_end));
         if (batch.last_offset >= p->saved.start && batch.last_offset < p->saved.end)
             d->take(d, p, &batch);
+    }
+}
+
+/* Reads the runs of a span again, one by one, so that damage fails only the topic that has it. */
+static void hand_on_damaged_span(struct download *d, struct span *s)
+{
+    for (int i = 0; i < s->n && !d->restore->err; i++) {
+        struct restored_topic *t = s->v[i].partition->topic;
+
+        if (!has_failed(t) && restore_check_read(d->restore, t, &s->call,
+                                                 runs_read(&s->call, s->v[i].run, 1, &s->bytes, s->batches)))
+            hand_on_run(d, &s->v[i], s->batches[0]);
     }
 }
 
@@ -143,9 +159,12 @@ static void hand_on_wave(struct download *d, struct wave *w)
     for (int i = 0; i < w->n; i++) {
         struct span *s = &w->v[i];
 
-        restore_check_bucket(r, &s->call, s->err);
+        if (object_is_lost(s->err))
+            hand_on_damaged_span(d, s);
+        else
+            restore_check_bucket(r, &s->call, s->err);
         for (int k = 0; k < s->n && !r->err; k++) {
-            if (d->take)
+            if (d->take && !s->err)
                 hand_on_run(d, &s->v[k], s->batches[k]);
             bytes += s->v[k].run->bytes;
         }

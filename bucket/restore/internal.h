@@ -57,7 +57,8 @@ struct restored_topic {
     struct restored_partition *partitions;
     enum topic_state state;
     bool is_tiered;
-    bool is_planned; /* its partitions are in restore.partitions */
+    bool is_planned;     /* its partitions are in restore.partitions */
+    const char *failure; /* why this command gives it up; NULL: it doesn't */
 };
 
 /* The committed offset of a consumer group, or the start offset of a share group. */
@@ -134,11 +135,28 @@ static inline int64_t goal_end(const struct restored_partition *p)
     return p->saved.end + (p->last_batch.len > 0);
 }
 
+/* NULL stands for a coordinator's topic, which is only read. */
+static inline bool has_failed(const struct restored_topic *t)
+{
+    return t && t->failure;
+}
+
+static inline bool is_being_filled(const struct restored_topic *t)
+{
+    return t->state == TOPIC_RESTORING && !t->failure;
+}
+
 /* ---- calls.c ---- */
 
 bool restore_fail(struct restore *r, enum err err, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 bool restore_check_bucket(struct restore *r, const struct bucket_call *c, enum err err);
+/* Gives up one topic, which stays closed. With NULL the whole restore fails. */
+bool restore_fail_topic(struct restore *r, struct restored_topic *t, enum err err, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+/* A lost object fails the topic, and any other error the whole restore. */
+bool restore_check_read(struct restore *r, struct restored_topic *t, const struct bucket_call *c,
+                        enum err err);
 void restore_note(struct restore *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void restore_begin_step(struct restore *r, const char *step, int64_t bytes);
 void restore_count_bytes(struct restore *r, int64_t bytes);
@@ -154,6 +172,9 @@ struct refusal restore_refusal(struct restore *r, const struct client_call *call
 struct refusal restore_refusal_of(enum err err);
 /* Waits before the next attempt. False: there is none, because the error lasts, or has lasted too long. */
 bool restore_await_retry(struct restore *r, const char *subject, struct refusal why);
+/* The same, but only the topic fails. It also updates the topics' states and leaders. False: the whole restore has failed. */
+bool restore_await_topic(struct restore *r, struct restored_topic *t, const char *subject,
+                         struct refusal why);
 void restore_init_call(struct restore *r, struct client_call *call, struct client_route route, int16_t api,
                        const void *in);
 /* Sends a request to any broker until its response has no error, or the error `accepted`. */

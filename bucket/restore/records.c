@@ -132,7 +132,7 @@ static void run_round(struct restore *r, struct round *round)
         struct restored_partition *p = r->partitions.v[i];
         struct leader_request *q;
 
-        if (p->topic->state != TOPIC_RESTORING) { /* another tool has finished it, or it was deleted */
+        if (!is_being_filled(p->topic)) { /* it has failed, another tool has finished it, or it was deleted */
             p->is_complete = true;
             drop_queue(p);
         } else if (p->is_due && p->leader < 0) {
@@ -157,9 +157,8 @@ static void run_round(struct restore *r, struct round *round)
 
 static bool await_retry(struct restore *r, const struct restored_partition *p, struct refusal why)
 {
-    return restore_await_retry(r, arena_printf(&r->scratch, "%s can't be restored", partition_name(r, p)),
-                               why) &&
-           restore_update_topics(r);
+    return restore_await_topic(r, p->topic,
+                               arena_printf(&r->scratch, "%s can't be restored", partition_name(r, p)), why);
 }
 
 /* Sends requests until no partition is due. */
@@ -183,8 +182,8 @@ static bool fill_gap(struct restore *r, struct restored_partition *p, int64_t en
     struct batch_spec spec;
 
     if ((end - p->queued_end) / FILLER_OFFSETS > FILLERS_MAX)
-        return restore_fail(r, E_CORRUPT_MESSAGE, "%s has an impossible gap in its offsets.",
-                            partition_name(r, p));
+        return restore_fail_topic(r, p->topic, E_CORRUPT_MESSAGE, "%s has an impossible gap in its offsets.",
+                                  partition_name(r, p));
     batch_spec_init(&spec);
     spec.sparse = true;
     spec.max_timestamp = -1;
@@ -229,8 +228,8 @@ void restore_queue_from_start(struct restore *r, struct restored_partition *p, c
     if (err == E_EOF)
         fill_gap(r, p, batch->last_offset + 1);
     else
-        restore_fail(r, E_CORRUPT_MESSAGE, "%s begins with a batch that can't be read.",
-                     partition_name(r, p));
+        restore_fail_topic(r, p->topic, E_CORRUPT_MESSAGE, "%s begins with a batch that can't be read.",
+                           partition_name(r, p));
 }
 
 static void queue_batch(struct download *d, struct restored_partition *p, struct batch_view *batch)

@@ -81,6 +81,11 @@ struct bucket *bucket_open(struct io *io, const struct config *settings, const c
     return NULL;
 }
 
+void bucket_set_patience(struct bucket *b, struct bucket_patience patience)
+{
+    b->patience = patience;
+}
+
 void bucket_cancel(struct bucket *b)
 {
     b->canceled = true;
@@ -131,8 +136,10 @@ static enum err end_call(struct bucket_call *c, enum bucket_direction direction,
         return err;
     if (err)
         err = bucket_fail(c, err, "can't %s %s/%s: %s", verb, b->url, name, c->why);
+    if (err == E_FULL) /* the way out comes first, because a long message loses its end */
+        err = bucket_fail(c, E_IO, "the bucket is full: " WAY_OUT_OF_FULL_BUCKET " (%s)", c->why);
     io_lock(b->io);
-    if (err && err != E_NOENT) {
+    if (err && err != E_NOENT && err != E_CORRUPT_MESSAGE) {
         b->failures++;
         failure->since_ms = failure->since_ms ?: now_ms;
         failure->last_ms = now_ms;

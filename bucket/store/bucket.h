@@ -5,12 +5,17 @@
  * Always: 1. an object appears whole or not at all, and is durable when its call has succeeded
  *         2. a call that has failed may have taken effect, or may take effect later
  *         3. whatever is read may be damaged or hostile; bucket/format checks it
- * Errors: E_NOENT (the bucket is there, and lacks the object), E_ACCESS, E_CANCELED, or E_IO. A server is asked a few times first. */
+ * Errors: E_NOENT (the bucket is there, and lacks the object), E_CORRUPT_MESSAGE (the object is archived, so it can't be read), E_ACCESS,
+ *         E_CANCELED, or E_IO. A server is asked a few times first. The first two errors don't count as failures of the bucket. */
 #pragma once
 #include "base/io.h"
 #include "config/config.h"
 
-enum { BUCKET_WHY_MAX = 512, BUCKET_NAME_MAX = 200 };
+enum {
+    BUCKET_WHY_MAX = 512,
+    BUCKET_NAME_MAX = 200,
+    BUCKET_ARCHIVED = -1, /* in a list, the size of an object that can't be read */
+};
 
 struct bucket;
 
@@ -32,6 +37,14 @@ enum err bucket_wait(struct bucket_call *c, int64_t ms);
 /* Opens the folder of one cluster below bucket.url; "" is bucket.url itself. It sends no request. NULL: `why` says what is wrong. */
 struct bucket *bucket_open(struct io *io, const struct config *settings, const char *folder,
                            char why[BUCKET_WHY_MAX]);
+/* For a command, which has no later attempt. Each request outlasts an overloaded or absent server for `ms`. That doesn't hold for a server
+ * that has never responded as S3 does, so a wrong endpoint fails at once. announce() gets a sentence now and then, on any thread. */
+struct bucket_patience {
+    int64_t ms;
+    void (*announce)(void *arg, const char *text);
+    void *arg;
+};
+void bucket_set_patience(struct bucket *b, struct bucket_patience patience); /* before the first call */
 /* Any loop. Calls end soon with E_CANCELED, and later ones at once. But nothing interrupts a file system that hangs. */
 void bucket_cancel(struct bucket *b);
 void bucket_close(struct bucket *b); /* NULL is fine */

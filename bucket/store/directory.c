@@ -43,7 +43,8 @@ static enum err explain(struct bucket_call *c, enum err err)
         return bucket_fail(c, E_ACCESS,
                            "%s; for the service, run `systemctl edit weir` and add ReadWritePaths=%s",
                            err_text(err), b->root);
-    return bucket_fail(c, err == E_NOENT || err == E_ACCESS ? err : E_IO, "%s", err_text(err));
+    return bucket_fail(c, err == E_NOENT || err == E_ACCESS || err == E_FULL ? err : E_IO, "%s",
+                       err_text(err));
 }
 
 /* ---- writing ---- */

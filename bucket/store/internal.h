@@ -2,7 +2,10 @@
 #pragma once
 #include "bucket/store/bucket.h"
 
-/* An operation that fails has set c->why. Names are valid. */
+#define WAY_OUT_OF_FULL_BUCKET                                                                               \
+    "give it more room, or delete a large topic and run `weir bucket free --topic NAME`"
+
+/* An operation that fails has set c->why. It may also return E_FULL. Names are valid. */
 struct bucket_kind {
     const char *scheme;
     /* location: the URL without its scheme. */
@@ -30,6 +33,7 @@ struct bucket {
         const char *root; /* of a directory */
         struct s3 *s3;
     };
+    struct bucket_patience patience; /* zero: there is none */
     atomic_bool canceled;
     _Atomic uint64_t puts, gets, lists, removals, failures, bytes_written, bytes_read;
     struct bucket_failure {

@@ -1,9 +1,10 @@
 /* A bucket on a server that speaks S3. It needs five requests: PutObject, GetObject, DeleteObject, CopyObject and ListObjectsV2.
- * Each can be repeated without harm, so every failure is retried, except for a missing object and a refused key.
+ * Each can be repeated without harm, so every failure is retried, except for a lost object, a full bucket and a refused key.
  * Valid names need no encoding in a path. */
 #include "base/crypto/crypto.h"
 #include "base/crypto/crypto_md5.h"
 #include "base/text/text.h"
+#include "base/text/units.h"
 #include "base/whole_file.h"
 #include "bucket/store/credentials.h"
 #include "bucket/store/internal.h"
@@ -14,6 +15,7 @@ enum {
     ATTEMPTS = 4,
     BACKOFFS_PER_TIMEOUT = 100, /* the first back-off is this fraction of bucket.timeout.ms */
     TIMEOUTS_PER_REQUEST = 60,  /* ends a response that trickles */
+    ANNOUNCE_EVERY_S = 30,
     DOCUMENT_MAX = 4 << 20,
     EMPTY_PAGES_MAX = 10000, /* in a row. A bucket with versions sends some where objects were removed */
 };
@@ -24,8 +26,11 @@ struct s3 {
     const char *origin;    /* SCHEME://HOST */
     const char *path;      /* of the bucket; "": the host names it */
     const char *prefix;    /* of all keys; empty, or it ends with a slash */
+    const char *kms_key;   /* "": the bucket's default encryption applies */
     struct http_call http; /* what all requests have in common */
     struct credentials credentials;
+    atomic_bool is_confirmed;         /* the endpoint has responded as S3 does */
+    _Atomic int64_t announce_wait_at; /* io_clock() */
 };
 
 /* ---- opening ---- */
@@ -45,7 +50,7 @@ static const char *host_of(const struct s3 *s)
     return strstr(s->origin, "://") + strlen("://");
 }
 
-static enum err locate(struct bucket_call *c, const char *location, char *endpoint)
+static enum err locate(struct bucket_call *c, const char *location, char *endpoint, bool has_virtual_hosts)
 {
     struct s3 *s = c->bucket->s3;
     struct arena *a = &c->bucket->arena;
@@ -66,6 +71,10 @@ static enum err locate(struct bucket_call *c, const char *location, char *endpoi
         s->origin = arena_printf(a, "https://s3.%s.amazonaws.com", s->region);
     } else if (!*endpoint) {
         s->origin = arena_printf(a, "https://%s.s3.%s.amazonaws.com", s->bucket_name, s->region);
+        s->path = "";
+    } else if (has_virtual_hosts && http_check_url(endpoint, why)) {
+        s->origin =
+            arena_printf(a, "%.*s%s.%s", (int)(host_of(s) - endpoint), endpoint, s->bucket_name, host_of(s));
         s->path = "";
     }
     if (!http_check_url(s->origin, why))
@@ -108,8 +117,9 @@ static enum err s3_open(struct bucket_call *c, const struct config *settings, co
         .timeout_ms = timeout_ms,
         .total_ms = timeout_ms < INT32_MAX / TIMEOUTS_PER_REQUEST ? timeout_ms * TIMEOUTS_PER_REQUEST : 0,
         .body_max = DOCUMENT_MAX};
-    const enum err err =
-        credentials_init(c, &s->credentials, settings, s->region) ?: locate(c, location, endpoint);
+    s->kms_key = arena_str(&b->arena, SLICE(config_str(settings, C_bucket_kms_key) ?: ""));
+    const enum err err = credentials_init(c, &s->credentials, settings, s->region)
+                             ?: locate(c, location, endpoint, config_bool(settings, C_bucket_virtual_hosts));
     return !err && authorities && *authorities ? read_authorities(c, authorities) : err;
 }
 
@@ -133,7 +143,13 @@ struct request {
     const char *root;   /* the response must be such a document; NULL: any */
     struct bytes *body; /* NULL: the caller doesn't need it */
     _Atomic uint64_t *count;
+    int status; /* of the last attempt; 0: it had no response */
 };
+
+static bool is_put(const struct request *r)
+{
+    return r->content || r->copy_from;
+}
 
 static const struct refusal {
     const char *code;
@@ -149,17 +165,35 @@ static const struct refusal {
     {"SignatureDoesNotMatch", E_ACCESS, "check bucket.secret.key"},
     {"ExpiredToken", E_ACCESS, "check the source of the temporary credentials"},
     {"InvalidToken", E_ACCESS, "check the source of the temporary credentials"},
+    {"InvalidObjectState", E_CORRUPT_MESSAGE,
+     "the object is archived; no lifecycle rule may archive weir's objects"},
     {"AccessDenied", E_ACCESS, "a node needs s3:GetObject, s3:PutObject, s3:DeleteObject and s3:ListBucket"},
 };
 
-/* A 404 alone doesn't prove that an object is missing: a proxy may have sent it. */
-static enum err explain_refusal(struct bucket_call *c, struct arena *a, const struct request *r, int status)
+/* Servers share no code for a full bucket. MinIO and Ceph send 507 for full disks, and XMinioAdminBucketQuotaExceeded or QuotaExceeded for a
+ * quota. Garage sends AccessDenied with "size quota is reached". SeaweedFS sends only InternalError. */
+static bool says_full(int status, const char *refusal)
 {
+    const bool limits_requests = status == 429 || status == 503;
+
+    return status == 507 || (strcasestr(refusal, "quota") && !limits_requests);
+}
+
+/* A 404 alone doesn't prove that an object is missing: a proxy may have sent it. */
+static enum err explain_refusal(struct bucket_call *c, struct arena *a, const struct request *r)
+{
+    const int status = r->status;
     const struct slice error = xml_root(bytes_slice(r->body), "Error");
     const char *code = xml_text(a, error, "Code");
     const char *what =
         arena_printf(a, "the server responds %d %.40s (%.140s)", status, code, xml_text(a, error, "Message"));
 
+    if (*code)
+        c->bucket->s3->is_confirmed = true;
+    if (is_put(r) && says_full(status, what))
+        return bucket_fail(c, E_FULL, "%s", what);
+    if (is_put(r) && strcmp(code, "InternalError") == 0)
+        return bucket_fail(c, E_IO, "%s; if the bucket is full, " WAY_OUT_OF_FULL_BUCKET, what);
     if (r->name && !r->content && status == 404 && strcmp(code, "NoSuchKey") == 0)
         return bucket_fail(c, E_NOENT, "there is no such object");
     for (size_t i = 0; i < sizeof(REFUSALS) / sizeof(REFUSALS[0]); i++)
@@ -200,12 +234,16 @@ static struct signed_request make_head(struct arena *a, const struct s3 *s, cons
     if (r->copy_from)
         head.headers[head.n_headers++] = arena_printf(
             a, "x-amz-copy-source:/%s/%s%s", r->copy_from->bucket_name, r->copy_from->prefix, r->name);
+    if (is_put(r) && *s->kms_key) {
+        head.headers[head.n_headers++] = "x-amz-server-side-encryption:aws:kms";
+        head.headers[head.n_headers++] =
+            arena_printf(a, "x-amz-server-side-encryption-aws-kms-key-id:%s", s->kms_key);
+    }
     add_payload_hash(a, r->content, &head);
     return head;
 }
 
-static enum err attempt(struct bucket_call *c, struct arena *a, const struct request *r,
-                        struct signed_request head)
+static enum err attempt(struct bucket_call *c, struct arena *a, struct request *r, struct signed_request head)
 {
     struct bucket *b = c->bucket;
     struct http_call http = b->s3->http;
@@ -225,15 +263,18 @@ static enum err attempt(struct bucket_call *c, struct arena *a, const struct req
     http.range = r->range;
     http.never_repeats = c->never_repeats;
     r->body->len = 0;
+    r->status = 0;
     ++*r->count;
     if (!http_call(b->io, &http, r->body))
         return bucket_fail(c, E_IO, "%s: %s%s", b->s3->origin, http.why,
                            strstr(http.why, "certificate") ? "; check bucket.endpoint and bucket.ca.location"
                                                            : "");
+    r->status = http.status;
     if (r->range.len && http.status == 416) /* the object ends before the range */
         r->body->len = 0;
     else if (http.status / 100 != 2 || (r->root && !xml_root(bytes_slice(r->body), r->root).p))
-        return explain_refusal(c, a, r, http.status);
+        return explain_refusal(c, a, r);
+    b->s3->is_confirmed = true;
     return E_OK;
 }
 
@@ -248,9 +289,33 @@ static enum err back_off(struct bucket_call *c, int failures)
     return bucket_wait(c, ms / 2 + random % ms);
 }
 
+/* True if time may mend the failure: no response, a response that broke off after its status 200, a timeout, or an overloaded server. */
+static bool may_pass(int status)
+{
+    return status < 300 || status == 408 || status == 429 || (status >= 500 && status != 501);
+}
+
+/* Decides what follows the usual attempts. Many threads may wait at once, and only one of them says so. */
+static bool keeps_waiting(struct bucket_call *c, struct arena *a, const struct request *r, int64_t began)
+{
+    const struct bucket_patience *patience = &c->bucket->patience;
+    struct s3 *s = c->bucket->s3;
+    const int64_t now = io_clock(c->bucket->io), left_ms = patience->ms - (now - began) / NS_PER_MS;
+    int64_t announce_at = s->announce_wait_at;
+
+    if (left_ms <= 0 || !s->is_confirmed || !may_pass(r->status))
+        return false;
+    if (now >= announce_at &&
+        atomic_compare_exchange_strong(&s->announce_wait_at, &announce_at, now + ANNOUNCE_EVERY_S * NS_PER_S))
+        patience->announce(patience->arg, arena_printf(a, "waiting for the bucket, for up to %s more: %s",
+                                                       text_of_duration(a, left_ms / 1000), c->why));
+    return true;
+}
+
 static enum err send_request(struct bucket_call *c, struct request r)
 {
     struct bucket *b = c->bucket;
+    const int64_t began = io_clock(b->io);
     struct bytes unneeded = {.heap = c->heap};
     struct arena a;
 
@@ -260,8 +325,11 @@ static enum err send_request(struct bucket_call *c, struct request r)
     enum err err = attempt(c, &a, &r, head);
     if (err == E_ACCESS && credentials_expire(b->io, &b->s3->credentials))
         err = attempt(c, &a, &r, head);
-    for (int retries = 0; err == E_IO && !c->never_repeats && retries < ATTEMPTS - 1; retries++)
-        err = back_off(c, retries) ?: attempt(c, &a, &r, head);
+    for (int attempts = 1; err == E_IO && !c->never_repeats; attempts++) {
+        if (attempts >= ATTEMPTS && !keeps_waiting(c, &a, &r, began))
+            break;
+        err = back_off(c, attempts - 1) ?: attempt(c, &a, &r, head);
+    }
     bytes_drop(&unneeded);
     arena_drop(&a);
     return err && bucket_wait(c, 0) ? E_CANCELED : err;
@@ -307,6 +375,14 @@ struct listing {
     bool is_done;
 };
 
+/* Other classes, such as GLACIER_IR, can be read at once. */
+static bool is_archived(struct slice entry)
+{
+    const struct slice storage_class = xml_child(entry, "StorageClass");
+
+    return slice_is(storage_class, "GLACIER") || slice_is(storage_class, "DEEP_ARCHIVE");
+}
+
 static bool read_entry(struct listing *l, struct arena *a, struct slice entry)
 {
     const char *key = xml_text(a, entry, l->of_folders ? "Prefix" : "Key");
@@ -321,7 +397,7 @@ static bool read_entry(struct listing *l, struct arena *a, struct slice entry)
         name = arena_str(a, slice_of(name, strcspn(name, "/")));
     if (bucket_name_is_valid(name)) {
         l->empty_pages = 0;
-        l->is_done = !l->each(l->arg, name, size);
+        l->is_done = !l->each(l->arg, name, is_archived(entry) ? BUCKET_ARCHIVED : size);
     }
     return true;
 }

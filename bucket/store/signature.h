@@ -7,7 +7,7 @@ struct access_key {
     const char *token; /* "": the key isn't temporary */
 };
 
-enum { SIGNED_HEADERS_MAX = 8 };
+enum { SIGNED_HEADERS_MAX = 9 };
 struct signed_request {
     const char *method, *path; /* the path is encoded */
     const char *query;         /* encoded, and sorted by name */

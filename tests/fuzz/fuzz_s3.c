@@ -66,7 +66,7 @@ static bool check_name(void *arg, const char *name, int64_t size)
 #ifdef FUZZ_CANARY
     ASSERT(!strchr(name, '/'));
 #endif
-    ASSERT(bucket_name_is_valid(name) && size >= 0);
+    ASSERT(bucket_name_is_valid(name) && size >= BUCKET_ARCHIVED);
     return true;
 }
 

@@ -87,7 +87,7 @@ static struct bucket *open_target_folder(void *arg, const char *url, const char 
 
     c->target_settings = backup_load_settings(c->t, url);
     snprintf(why, BUCKET_WHY_MAX, "The cluster's bucket.url is invalid.");
-    return c->target_settings ? bucket_open(c->t->io, c->target_settings, cluster_id, why) : NULL;
+    return c->target_settings ? backup_open_folder(c->t, c->target_settings, cluster_id, why) : NULL;
 }
 
 static void show_progress(void *arg, const struct restore_progress *p)

@@ -3,11 +3,12 @@
 #include "base/text/properties.h"
 #include "base/text/text.h"
 #include "tools/cli/moment.h"
+#include "tools/cli/screen.h"
 #include "tools/metadata/point.h"
 #include "tools/node/storage.h"
 #include <unistd.h>
 
-enum { FOLDERS_MAX = 100 };
+enum { FOLDERS_MAX = 100, PATIENCE_MS = 10 * 60 * 1000 };
 
 const char *backup_time_text(struct arena *a, int64_t ms)
 {
@@ -51,6 +52,27 @@ struct config *backup_load_settings(struct tool *t, const char *url)
     return storage_load_node_config(t, &node, &(struct node_presets){0});
 }
 
+/* It runs on any thread, so it can't use tool_warn(). At a terminal it replaces the line that shows the progress. */
+static void announce_wait(void *tool, const char *text)
+{
+    const struct tool *t = tool;
+    struct bytes line = {.heap = t->heap};
+
+    bytes_printf(&line, "%s%s\n", screen_is_terminal(t) ? "\r\033[K" : "", text);
+    t->world->write(t->world->arg, STDERR_FILENO, bytes_slice(&line));
+    bytes_drop(&line);
+}
+
+struct bucket *backup_open_folder(struct tool *t, const struct config *settings, const char *folder,
+                                  char why[BUCKET_WHY_MAX])
+{
+    struct bucket *b = bucket_open(t->io, settings, folder, why);
+
+    if (b)
+        bucket_set_patience(b, (struct bucket_patience){PATIENCE_MS, announce_wait, t});
+    return b;
+}
+
 static void close_folder(struct backup_source *s)
 {
     if (s->call.bucket)
@@ -61,7 +83,7 @@ static void close_folder(struct backup_source *s)
 static bool open_folder(struct backup_source *s, const char *folder)
 {
     close_folder(s);
-    s->call.bucket = bucket_open(s->t->io, s->settings, folder, s->call.why);
+    s->call.bucket = backup_open_folder(s->t, s->settings, folder, s->call.why);
     return backup_source_check(s, s->call.bucket ? E_OK : E_INVALID_CONFIG);
 }
 

@@ -21,6 +21,9 @@
 
 /* The settings that the flags give, with this bucket.url unless it is NULL. */
 struct config *backup_load_settings(struct tool *t, const char *url);
+/* As bucket_open(), but requests wait for minutes while the server is overloaded or restarts, and the command says so. */
+struct bucket *backup_open_folder(struct tool *t, const struct config *settings, const char *folder,
+                                  char why[BUCKET_WHY_MAX]);
 
 struct backup_source {
     struct tool *t;

@@ -374,13 +374,138 @@ TEST_EACH(bucket_store, explains_a_bad_response, BAD_RESPONSES)
     end();
 }
 
-static const char *const AMAZON[][2] = {
+#define STORED(name, class)                                                                                  \
+    "<Contents><Key>prefix/one/" name "</Key><Size>1</Size><StorageClass>" class "</StorageClass></"         \
+                                                                                 "Contents>"
+
+/* An archived object is lost, in a list and for a reader. The bucket itself works. */
+TEST(bucket_store, archived_object_is_lost)
+{
+    struct bucket_counts counts;
+
+    begin(S3);
+    SCRIPT({200, PAGE(LAST STORED("a", "GLACIER") STORED("b", "DEEP_ARCHIVE") STORED("c", "GLACIER_IR"))});
+    CHECK_GOT("a=-1 b=-1 c=1 ", LIST, "");
+    SCRIPT({403, REFUSAL("InvalidObjectState")});
+    CHECK(RUN(GET, "a") == E_CORRUPT_MESSAGE && strstr(w.call.why, "archived"));
+    bucket_count(w.call.bucket, &counts);
+    CHECK(counts.gets == 1 && counts.failures == 0 && counts.failing_since_ms == 0);
+    end();
+}
+
+#define WAY_OUT                                                                                              \
+    "the bucket is full: give it more room, or delete a large topic and run `weir bucket free --topic NAME`"
+
+static const struct response FULL[] = {
+    {507, "<html>Insufficient Storage</html>"},
+    {507, REFUSAL("XMinioStorageFull")},
+    {400, REFUSAL("XMinioAdminBucketQuotaExceeded")},
+    {403, REFUSAL("QuotaExceeded")},
+    {403,
+     "<Error><Code>AccessDenied</Code><Message>Forbidden: Bucket size quota is reached</Message></Error>"},
+};
+
+/* The message begins with the way out, so that no limit on its length cuts that off. */
+TEST_EACH(bucket_store, full_bucket_names_the_way_out, FULL)
+{
+    struct bucket_counts counts;
+
+    begin(S3);
+    SCRIPT(*row);
+    CHECK_EQ(RUN(PUT, "a", "x"), E_IO);
+    bucket_count(w.call.bucket, &counts);
+    CHECK(slice_starts_with(SLICE(counts.why), WAY_OUT));
+    end();
+}
+
+static void count_announcement(void *count, const char *text)
+{
+    ++*(int *)count;
+}
+
+static const struct {
+    bool is_patient, has_worked;
+    struct response response;
+    bool waits;
+} OUTAGES[] = {
+    {true, false, {503, REFUSAL("SlowDown")}, true},
+    {true, true, {502, "<html>Bad Gateway</html>"}, true},
+    {true, false, {502, "<html>Bad Gateway</html>"}, false},
+    {true, true, {403, REFUSAL("InvalidAccessKeyId")}, false},
+    {true, true, {404, REFUSAL("NoSuchBucket")}, false},
+    {false, true, {503, REFUSAL("SlowDown")}, false},
+};
+
+/* A command waits for minutes, with few requests, and says so. It doesn't wait for a wrong endpoint or key, and a broker never does. */
+TEST_EACH(bucket_store, patience_is_for_failures_that_pass, OUTAGES)
+{
+    enum { PATIENCE_S = 300 };
+    struct bucket_counts counts;
+    int announcements = 0;
+
+    begin(S3);
+    if (row->is_patient)
+        bucket_set_patience(w.call.bucket,
+                            (struct bucket_patience){PATIENCE_S * 1000, count_announcement, &announcements});
+    if (row->has_worked)
+        CHECK_OK(RUN(PUT, "a", "x"));
+    SCRIPT(row->response);
+    CHECK(RUN(GET, "a") != E_OK);
+    bucket_count(w.call.bucket, &counts);
+    if (row->waits)
+        CHECK(sim_now(w.sim) >= PATIENCE_S * NS_PER_S && counts.gets < 60 && announcements > 5 &&
+              announcements <= 11);
+    else
+        CHECK(sim_now(w.sim) < 2 * NS_PER_S && announcements == 0);
+    end();
+}
+
+static void end_outage(void *server, const char *text)
+{
+    s3_server_calm(server);
+}
+
+/* A server that was there, and refuses connections for a while, fails no command. */
+TEST(bucket_store, patience_outlasts_a_restart)
+{
+    begin(S3);
+    bucket_set_patience(w.call.bucket, (struct bucket_patience){60000, end_outage, w.server});
+    s3_server_outage(w.server, 1, S3_REFUSES);
+    CHECK_EQ(RUN(PUT, "a", "x"), E_IO);
+    s3_server_calm(w.server);
+    CHECK_OK(RUN(PUT, "a", "x"));
+    s3_server_outage(w.server, 1, S3_REFUSES);
+    CHECK_GOT("x", GET, "a");
+    end();
+}
+
+/* Each request that makes an object asks for the key, and signs that. A GET with these headers would be refused. */
+TEST(bucket_store, asks_for_encryption_with_kms)
+{
+    static const char HEADERS[] =
+        "x-amz-server-side-encryption:aws:kms\nx-amz-server-side-encryption-aws-kms-key-id:alias/k\n";
+    static const char SIGNED[] =
+        "x-amz-server-side-encryption;x-amz-server-side-encryption-aws-kms-key-id, Signature";
+
+    begin_with(
+        KEYLESS "bucket.kms.key=alias/k\n", 1,
+        (const char *[]){"AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=s", "AWS_SESSION_TOKEN=t", NULL});
+    SCRIPT({200, "<CopyObjectResult></CopyObjectResult>"});
+    CHECK(RUN(PUT, "a", "x") == E_OK && text_contains(&w.requests, HEADERS) &&
+          text_contains(&w.requests, SIGNED));
+    CHECK(RUN(COPY, "a", .from = w.call.bucket) == E_OK && text_contains(&w.requests, HEADERS));
+    CHECK(RUN(GET, "a") == E_OK && !text_contains(&w.requests, "encryption"));
+    end();
+}
+
+static const char *const ADDRESSES[][2] = {
+    {S3 "bucket.virtual.hosts=true\n", "GET http://weir.s3.test/prefix/one/a\nhost:weir.s3.test\n"},
     {KEY "bucket.url=s3://b/p\n", "GET https://b.s3.eu-west-1.amazonaws.com/p/one/a\n"},
     {KEY "bucket.url=s3://b.c\nbucket.region=r\n", "GET https://s3.r.amazonaws.com/b.c/one/a\n"},
 };
 
-/* Without an endpoint the host names the bucket, unless that has a dot. */
-TEST_EACH(bucket_store, addresses_amazon, AMAZON)
+/* The host names the bucket if a setting says so, and at Amazon unless the bucket's name has a dot. */
+TEST_EACH(bucket_store, addresses_the_bucket, ADDRESSES)
 {
     begin_with((*row)[0], 1, (const char *[]){"AWS_REGION=eu-west-1", NULL});
     SCRIPT({206, "x"});

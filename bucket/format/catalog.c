@@ -67,7 +67,7 @@ enum err page_write(struct bucket_call *c, struct object_stamp stamp, const stru
     struct bytes b = {.heap = c->heap};
 
     runs_encode(v, n, &b);
-    enum err err = document_check(c, bytes_slice(&b), decode_page, &(struct runs){0});
+    enum err err = document_check(c, FORMAT_VERSION, bytes_slice(&b), decode_page, &(struct runs){0});
     if (!err)
         err = document_write(c, OBJECT_PAGE, stamp, bytes_slice(&b), &page.ref);
     if (!err)
@@ -189,7 +189,7 @@ enum err tier_catalog_write(struct bucket_call *c, struct object_stamp stamp, st
         vector_remove(&catalog->tail, 0, TAIL_RUNS_MAX);
     }
     encode_catalog(catalog, &b);
-    err = document_check(c, bytes_slice(&b), decode_catalog, &(struct tier_catalog){0});
+    err = document_check(c, FORMAT_VERSION, bytes_slice(&b), decode_catalog, &(struct tier_catalog){0});
     if (!err)
         err = document_write(c, OBJECT_CATALOG, stamp, bytes_slice(&b), out);
     bytes_drop(&b);

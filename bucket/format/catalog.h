@@ -6,11 +6,26 @@
 #pragma once
 #include "bucket/format/pack.h"
 
+/* Which topics can have runs in a page of a restore point: those whose ids begin with these bits. With 0 bits any topic can. */
+struct page_scope {
+    uint8_t bits, prefix;
+};
+enum { PAGE_SCOPE_BITS_MAX = 8 };
+static inline struct page_scope page_scope_of(uint8_t first_byte, int bits)
+{
+    return (struct page_scope){(uint8_t)bits, (uint8_t)(first_byte >> (8 - bits))};
+}
+static inline bool page_scope_has(struct page_scope scope, uint8_t first_byte)
+{
+    return page_scope_of(first_byte, scope.bits).prefix == scope.prefix;
+}
+
 /* A page is an object that lists runs. This is their summary. */
 struct run_page {
     struct object_ref ref;
     int64_t first, end, max_timestamp, bytes;
     int32_t n_runs;
+    struct page_scope scope; /* it is stored in the point's receipt (receipt.h) */
 };
 enum { PAGE_RUNS_MAX = 32 << 10 };
 enum err page_write(struct bucket_call *c, struct object_stamp stamp, const struct run *v, int n,

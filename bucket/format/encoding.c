@@ -3,7 +3,7 @@
 #include "base/compression/codec.h"
 #include "proto/bigend.h"
 
-enum { COMPRESS_FROM_BYTES = 16 << 10, SEAL_BYTES = 8 };
+enum { COMPRESS_FROM_BYTES = 16 << 10 };
 
 void encode_int(struct bytes *to, int size, uint64_t value)
 {
@@ -128,10 +128,17 @@ enum err object_fail_damaged(struct bucket_call *c, const struct object_id *id, 
     return fail_damaged(c, object_name(id, name), how);
 }
 
-enum err document_check(struct bucket_call *c, struct slice fields, decode_fn decode, void *scratch)
+static size_t document_bytes_max(int version)
+{
+    return version == FORMAT_VERSION ? DOCUMENT_BYTES_MAX : VERSION_2_BYTES_MAX;
+}
+
+enum err document_check(struct bucket_call *c, int version, struct slice fields, decode_fn decode,
+                        void *scratch)
 {
     struct arena a;
-    struct decoder d = {.rest = fields, .arena = &a, .failed = fields.len > DOCUMENT_BYTES_MAX};
+    struct decoder d = {
+        .rest = fields, .arena = &a, .failed = fields.len > document_bytes_max(version), .version = version};
 
     arena_init(&a, c->heap, SIZE_MAX);
     decode(&d, scratch);
@@ -144,11 +151,11 @@ enum err document_check(struct bucket_call *c, struct slice fields, decode_fn de
         fields.len - d.rest.len, fields.len);
 }
 
-void document_encode(struct slice fields, struct bytes *to)
+void document_encode(int version, struct slice fields, struct bytes *to)
 {
     const enum codec codec = fields.len < COMPRESS_FROM_BYTES ? CODEC_NONE : CODEC_ZSTD;
 
-    encode_int(to, 1, FORMAT_VERSION);
+    encode_int(to, 1, (uint64_t)version);
     encode_int(to, 1, codec);
     if (codec == CODEC_NONE) {
         bytes_add(to, fields.p, fields.len);
@@ -159,33 +166,40 @@ void document_encode(struct slice fields, struct bytes *to)
     codec_cache_drop(cache);
 }
 
-static bool decompress(struct slice in, struct bytes *to)
+static bool decompress(struct slice in, size_t max, struct bytes *to)
 {
     struct codec_cache *cache = codec_cache_new(to->heap);
     struct codec_stream *stream = codec_open(cache, CODEC_ZSTD, in);
     struct slice piece;
     enum err err;
 
-    while (!(err = codec_next(stream, &piece)) && piece.len > 0 && to->len + piece.len <= DOCUMENT_BYTES_MAX)
+    while (!(err = codec_next(stream, &piece)) && piece.len > 0 && to->len + piece.len <= max)
         bytes_add(to, piece.p, piece.len);
     codec_close(stream);
     codec_cache_drop(cache);
     return !err && piece.len == 0;
 }
 
+static int newest_version(const char *name)
+{
+    struct object_id id;
+
+    return object_name_parse(name, &id) && id.kind >= OBJECT_POINT ? 2 : FORMAT_VERSION;
+}
+
 enum err document_decode(struct bucket_call *c, const char *name, struct decoder d, decode_fn decode,
                          void *out)
 {
-    const uint64_t version = decode_int(&d, 1);
+    d.version = (int)decode_int(&d, 1);
     const uint64_t codec = decode_int(&d, 1);
     struct bytes plain = {.heap = c->heap};
 
-    if (version > FORMAT_VERSION)
+    if (d.version > FORMAT_VERSION && d.version > newest_version(name))
         return bucket_fail(c, E_UNSUPPORTED_VERSION, "a newer version of weir has written the object %s",
                            name);
-    decode_require(&d, version == FORMAT_VERSION);
+    decode_require(&d, d.version >= FORMAT_VERSION);
     if (codec != CODEC_NONE) {
-        decode_require(&d, codec == CODEC_ZSTD && decompress(d.rest, &plain));
+        decode_require(&d, codec == CODEC_ZSTD && decompress(d.rest, document_bytes_max(d.version), &plain));
         d.rest = bytes_slice(&plain);
     }
     decode(&d, out);
@@ -198,7 +212,7 @@ enum err document_write(struct bucket_call *c, enum object_kind kind, struct obj
 {
     struct bytes b = {.heap = c->heap};
 
-    document_encode(fields, &b);
+    document_encode(FORMAT_VERSION, fields, &b);
     const enum err err = object_write(c, kind, stamp, bytes_slice(&b), out);
     bytes_drop(&b);
     return err;
@@ -221,15 +235,17 @@ enum err document_read(struct bucket_call *c, const struct object_ref *ref, stru
 
 /* ---- seals ---- */
 
-static uint64_t seal_of(const char *name, const uint8_t *p, size_t len)
+uint64_t seal_of(const char *name, struct slice bytes)
 {
-    return xxh3_64(slice_of(p, len)) ^ xxh3_64(SLICE(name));
+    return xxh3_64(bytes) ^ xxh3_64(SLICE(name));
 }
 
-static enum err put_sealed(struct bucket_call *c, const char *name, struct bytes *b)
+enum err put_sealed(struct bucket_call *c, const char *name, struct bytes *object)
 {
-    encode_int(b, SEAL_BYTES, seal_of(name, b->p, b->len));
-    return bucket_put(c, name, bytes_slice(b));
+    if (object->len > OBJECT_BYTES_MAX - SEAL_BYTES)
+        return bucket_fail(c, E_INVALID_REQUEST, "%zu bytes are too many for one object", object->len);
+    encode_int(object, SEAL_BYTES, seal_of(name, bytes_slice(object)));
+    return bucket_put(c, name, bytes_slice(object));
 }
 
 enum err object_write(struct bucket_call *c, enum object_kind kind, struct object_stamp stamp,
@@ -239,8 +255,6 @@ enum err object_write(struct bucket_call *c, enum object_kind kind, struct objec
     struct bytes b = {.heap = c->heap};
     char name[BUCKET_NAME_MAX];
 
-    if (content.len > OBJECT_BYTES_MAX - OBJECT_HEADER_BYTES)
-        return bucket_fail(c, E_INVALID_REQUEST, "%zu bytes are too many for one object", content.len);
     encode_header(&b, kind);
     bytes_add(&b, content.p, content.len);
     const enum err err = put_sealed(c, object_name(&id, name), &b);
@@ -255,7 +269,7 @@ enum err sealed_write(struct bucket_call *c, const char *name, int kind, struct 
     struct bytes b = {.heap = c->heap};
 
     encode_header(&b, kind);
-    document_encode(fields, &b);
+    document_encode(FORMAT_VERSION, fields, &b);
     const enum err err = put_sealed(c, name, &b);
     bytes_drop(&b);
     return err;
@@ -264,10 +278,11 @@ enum err sealed_write(struct bucket_call *c, const char *name, int kind, struct 
 static enum err get_sealed(struct bucket_call *c, const char *name, struct bytes *b)
 {
     for (int i = 0; i < READ_ATTEMPTS; i++) {
-        const enum err err = bucket_get(c, name, 0, DOCUMENT_BYTES_MAX, b);
+        const enum err err = bucket_get(c, name, 0, OBJECT_BYTES_MAX, b);
 
-        if (err || (b->len >= OBJECT_HEADER_BYTES + SEAL_BYTES &&
-                    get_be64(b->p + b->len - SEAL_BYTES) == seal_of(name, b->p, b->len - SEAL_BYTES)))
+        if (err ||
+            (b->len >= OBJECT_HEADER_BYTES + SEAL_BYTES &&
+             get_be64(b->p + b->len - SEAL_BYTES) == seal_of(name, slice_of(b->p, b->len - SEAL_BYTES))))
             return err;
     }
     return fail_damaged(c, name, "its checksum is wrong");

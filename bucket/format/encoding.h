@@ -7,7 +7,7 @@
  *     list of x  count 4, then each x
  *     document   version 1, codec 1 (0: none, 4: zstd), then its fields in that codec. Readers fetch no header, so it has its own version
  *
- * Both versions are 1.
+ * Both versions are 1, except for the documents of some points (point.c) and of receipts (receipt.c).
  *
  * Always: 1. a reader accepts what a writer has written. A point, a catalog, a page and an index pass document_check() first, which runs
  *            the reader's own decoder. Their fields come from logs, peers and older objects, so a failure is an error and no assertion
@@ -16,8 +16,12 @@
 #pragma once
 #include "bucket/format/catalog.h"
 
-enum { OBJECT_HEADER_BYTES = 8, OBJECT_ID_BYTES = 37, FORMAT_VERSION = 1, DOCUMENT_BYTES_MAX = 64 << 20 };
+enum { OBJECT_HEADER_BYTES = 8, OBJECT_ID_BYTES = 37, SEAL_BYTES = 8, FORMAT_VERSION = 1 };
+/* Before compression. Version 2 has room for a point with 8 million partitions. */
+enum { DOCUMENT_BYTES_MAX = 64 << 20, VERSION_2_BYTES_MAX = 1 << 30 };
 enum { READ_ATTEMPTS = 2 };
+
+#define COMPARE(a, b) (((a) > (b)) - ((a) < (b)))
 
 void encode_int(struct bytes *to, int size, uint64_t value);
 void encode_slice(struct bytes *to, struct slice s); /* as a list of bytes */
@@ -31,6 +35,7 @@ struct decoder {
     struct slice rest;
     struct arena *arena;
     bool failed;
+    int version; /* of the document */
 };
 static inline void decode_require(struct decoder *d, bool holds)
 {
@@ -60,8 +65,9 @@ struct run_page decode_page_summary(struct decoder *d);
 typedef void (*decode_fn)(struct decoder *d, void *out);
 
 /* Fails unless a reader would take these fields. `scratch` is the decoder's `out`, and is useless afterwards. */
-enum err document_check(struct bucket_call *c, struct slice fields, decode_fn decode, void *scratch);
-void document_encode(struct slice fields, struct bytes *to);
+enum err document_check(struct bucket_call *c, int version, struct slice fields, decode_fn decode,
+                        void *scratch);
+void document_encode(int version, struct slice fields, struct bytes *to);
 enum err document_decode(struct bucket_call *c, const char *name, struct decoder d, decode_fn decode,
                          void *out);
 enum err document_write(struct bucket_call *c, enum object_kind kind, struct object_stamp stamp,
@@ -71,6 +77,9 @@ enum err document_read(struct bucket_call *c, const struct object_ref *ref, stru
 /* For documents to which nothing refers, so that only the seal checks them. */
 enum err sealed_write(struct bucket_call *c, const char *name, int kind, struct slice fields);
 enum err sealed_read(struct bucket_call *c, const char *name, struct arena *a, decode_fn decode, void *out);
+/* For a writer that encodes the header and the document itself. It adds the seal to `object`. */
+enum err put_sealed(struct bucket_call *c, const char *name, struct bytes *object);
+uint64_t seal_of(const char *name, struct slice bytes);
 
 /* Returns E_CORRUPT_MESSAGE. */
 enum err object_fail_damaged(struct bucket_call *c, const struct object_id *id, const char *how);

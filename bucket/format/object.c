@@ -54,6 +54,14 @@ bool object_id_eq(const struct object_id *a, const struct object_id *b)
     return memcmp(x, y, sizeof(x)) == 0;
 }
 
+uint64_t object_key(const struct object_id *id)
+{
+    uint8_t bytes[OBJECT_REF_BYTES];
+
+    object_ref_encode(&(struct object_ref){.id = *id}, bytes);
+    return xxh3_64(slice_of(bytes, sizeof(bytes))) << OBJECT_KEY_FREE_BITS;
+}
+
 const char *object_folder(enum object_kind kind)
 {
     static const char *const FOLDERS[] = {"none/",      "packs/",  "pages/",  "catalogs/",

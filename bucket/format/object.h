@@ -41,6 +41,8 @@ struct object_id {
 };
 struct object_id object_id_new(struct io *io, enum object_kind kind, struct object_stamp stamp);
 bool object_id_eq(const struct object_id *a, const struct object_id *b);
+enum { OBJECT_KEY_FREE_BITS = 4 };
+uint64_t object_key(const struct object_id *id); /* a hash, whose lowest OBJECT_KEY_FREE_BITS are 0 */
 const char *object_name(const struct object_id *id, char name[BUCKET_NAME_MAX]);
 bool object_name_parse(const char *name, struct object_id *out); /* false: it is foreign, or damaged */
 const char *object_folder(enum object_kind kind);                /* with its slash */

@@ -337,9 +337,10 @@ void pack_end_run(struct pack_writer *w, int64_t end)
     w->run.end = end;
     ref->at = (uint32_t)w->content.len;
     encode_index(w, &fields);
-    if (document_check(&(struct bucket_call){.heap = w->heap}, bytes_slice(&fields), decode_index, &check))
+    if (document_check(&(struct bucket_call){.heap = w->heap}, FORMAT_VERSION, bytes_slice(&fields),
+                       decode_index, &check))
         w->invalid = true;
-    document_encode(bytes_slice(&fields), &w->content);
+    document_encode(FORMAT_VERSION, bytes_slice(&fields), &w->content);
     bytes_drop(&fields);
     ref->len = (uint32_t)(w->content.len - ref->at);
     ref->checksum = xxh3_64(slice_of(w->content.p + ref->at, ref->len));

@@ -5,7 +5,13 @@
  *     partition  topic id 16, index 4, start 8, runs from 8, end 8, ref of the catalog, series 8, time of the base 8, bytes 8,
  *                number of runs 4, last digest 4
  *
- * Only the name of a receipt matters. Its document is empty. */
+ * Version 2 adds these fields at the end:
+ *
+ *     lineage 4, list of the bytes of why it is partial, id of the last complete point, list of the positions 4 of the stale
+ *     partitions, list of the refs of the snapshot's further parts
+ *
+ * A point has version 2 only if it needs that. So release 0.3.0 can restore and continue the usual point. It refuses a point that it
+ * would misread, and its sweeper removes nothing while such a point hasn't expired. */
 #include "bucket/format/point.h"
 #include "base/check.h"
 #include "bucket/format/encoding.h"
@@ -13,8 +19,6 @@
 #include <stdlib.h>
 
 enum { PARTITION_BYTES = 76 + OBJECT_REF_BYTES, POINTS_MAX = 1 << 20 };
-
-#define COMPARE(a, b) (((a) > (b)) - ((a) < (b)))
 
 struct object_id point_id_after(struct io *io, struct object_stamp stamp, const struct object_id *newest)
 {
@@ -75,6 +79,44 @@ static void decode_partition(struct decoder *d, struct point_partition *p)
     decode_require(d, p->catalog.id.kind ? p->catalog.id.kind == OBJECT_CATALOG : p->runs_from == p->start);
 }
 
+static void encode_version_2(struct bytes *to, const struct restore_point *x)
+{
+    int n_stale = 0;
+
+    encode_int(to, 4, x->lineage);
+    encode_slice(to, x->partial_why);
+    encode_id(to, &x->last_complete);
+    for (int i = 0; i < x->partitions.n; i++)
+        n_stale += x->partitions.v[i].is_stale;
+    encode_int(to, 4, n_stale);
+    for (int i = 0; i < x->partitions.n; i++)
+        if (x->partitions.v[i].is_stale)
+            encode_int(to, 4, i);
+    encode_int(to, 4, x->snapshot.n > 0 ? x->snapshot.n - 1 : 0);
+    for (int i = 1; i < x->snapshot.n; i++)
+        encode_ref(to, &x->snapshot.v[i]);
+}
+
+static void decode_version_2(struct decoder *d, struct restore_point *x)
+{
+    x->lineage = (uint32_t)decode_int(d, 4);
+    decode_require(d, x->lineage <= point_number(&x->id));
+    x->partial_why = decode_slice(d);
+    for (size_t i = 0; i < x->partial_why.len; i++)
+        decode_require(d, x->partial_why.p[i] >= ' ' && x->partial_why.p[i] <= '~');
+    x->last_complete = decode_id(d);
+    decode_require(d, !x->last_complete.kind || x->last_complete.kind == OBJECT_POINT);
+    for (int left = decode_count(d, 4); left > 0 && !d->failed; left--) {
+        const int64_t at = decode_natural(d, 4);
+
+        decode_require(d, at < x->partitions.n && point_is_partial(x));
+        if (!d->failed)
+            x->partitions.v[at].is_stale = true;
+    }
+    for (int left = decode_count(d, OBJECT_REF_BYTES); left > 0 && !d->failed; left--)
+        *vector_add(d->arena, &x->snapshot) = decode_ref(d);
+}
+
 static void decode_point(struct decoder *d, void *out)
 {
     struct restore_point *x = out;
@@ -84,8 +126,9 @@ static void decode_point(struct decoder *d, void *out)
     x->cluster_id = decode_slice(d);
     x->topic_defaults = decode_slice(d);
     x->generation = (int32_t)decode_natural(d, 4);
-    x->snapshot = decode_ref(d);
-    decode_require(d, x->snapshot.id.kind == OBJECT_SNAPSHOT || x->id.kind == OBJECT_DRAFT);
+    const struct object_ref snapshot = decode_ref(d);
+    if (snapshot.id.kind || x->id.kind != OBJECT_DRAFT)
+        *vector_add(d->arena, &x->snapshot) = snapshot;
     decode_vector(d, &x->partitions, PARTITION_BYTES);
     for (int i = 0; i < x->partitions.n; i++) {
         struct point_partition *p = &x->partitions.v[i];
@@ -97,6 +140,10 @@ static void decode_point(struct decoder *d, void *out)
     decode_vector(d, &x->pages, PAGE_SUMMARY_BYTES);
     for (int i = 0; i < x->pages.n; i++)
         x->pages.v[i] = decode_page_summary(d);
+    if (d->version > FORMAT_VERSION)
+        decode_version_2(d, x);
+    for (int i = 0; i < x->snapshot.n; i++)
+        decode_require(d, x->snapshot.v[i].id.kind == OBJECT_SNAPSHOT);
 }
 
 /* Invariants 2 and 3 of encoding.h. No name has a time before 1970. */
@@ -112,23 +159,32 @@ static void assert_listable(const struct object_id *id)
 
 static enum err write_once(struct bucket_call *c, const struct restore_point *point)
 {
-    struct bytes b = {.heap = c->heap};
+    struct bytes b = {.heap = c->heap}, object = {.heap = c->heap};
     char name[BUCKET_NAME_MAX];
+    int version = FORMAT_VERSION;
 
     encode_id(&b, &point->previous);
     encode_slice(&b, point->cluster_id);
     encode_slice(&b, point->topic_defaults);
     encode_int(&b, 4, point->generation);
-    encode_ref(&b, &point->snapshot);
+    encode_ref(&b, point->snapshot.n > 0 ? point->snapshot.v : &(struct object_ref){0});
     encode_int(&b, 4, point->partitions.n);
     for (int i = 0; i < point->partitions.n; i++)
         encode_partition(&b, &point->partitions.v[i]);
     encode_pages(&b, point->pages.v, point->pages.n);
-    enum err err = document_check(c, bytes_slice(&b), decode_point, &(struct restore_point){.id = point->id});
+    if (point->lineage || point_is_partial(point) || point->snapshot.n > 1 || b.len > DOCUMENT_BYTES_MAX) {
+        version = 2;
+        encode_version_2(&b, point);
+    }
+    enum err err =
+        document_check(c, version, bytes_slice(&b), decode_point, &(struct restore_point){.id = point->id});
+    encode_header(&object, point->id.kind);
+    document_encode(version, bytes_slice(&b), &object);
     c->never_repeats = true; /* a late copy would bring an expired point back */
     if (!err)
-        err = sealed_write(c, object_name(&point->id, name), point->id.kind, bytes_slice(&b));
+        err = put_sealed(c, object_name(&point->id, name), &object);
     c->never_repeats = false;
+    bytes_drop(&object);
     bytes_drop(&b);
     return err;
 }
@@ -142,15 +198,13 @@ static enum err check_deadline(struct bucket_call *c, int64_t deadline)
 
 enum err point_write(struct bucket_call *c, const struct restore_point *point, int64_t deadline)
 {
-    const struct object_id receipt = point_receipt(&point->id);
-    char name[BUCKET_NAME_MAX];
     enum err err;
 
     assert_listable(&point->id);
     if ((err = check_deadline(c, deadline)) || (err = write_once(c, point)) ||
         (err = check_deadline(c, deadline)))
         return err;
-    return sealed_write(c, object_name(&receipt, name), OBJECT_RECEIPT, SLICE(""));
+    return receipt_write(c, point);
 }
 
 enum err point_read(struct bucket_call *c, const struct object_id *id, struct arena *a,
@@ -246,80 +300,4 @@ enum err points_list(struct bucket_call *c, struct arena *a, struct point_ids *o
 enum err drafts_list(struct bucket_call *c, struct arena *a, struct point_ids *out)
 {
     return list_kind(c, OBJECT_DRAFT, a, out) ?: sort_out_unconfirmed(c, &(struct point_ids){0}, a, out);
-}
-
-/* ---- the runs of each partition ---- */
-
-static int compare_runs(const void *a, const void *b)
-{
-    const struct run *x = a, *y = b;
-
-    return x->series != y->series ? COMPARE(x->series, y->series) : COMPARE(x->end, y->end);
-}
-
-/* Returns the index of the first run that is of this series and ends after `offset`, or would follow such a one. */
-static int find_run(const struct runs *sorted, uint64_t series, int64_t offset)
-{
-    const struct run key = {.series = series, .end = offset};
-    int low = 0, high = sorted->n;
-
-    while (low < high) {
-        const int middle = low + (high - low) / 2;
-
-        if (compare_runs(&sorted->v[middle], &key) <= 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
-
-struct runs *point_assign_runs(const struct restore_point *point, struct runs all, struct arena *a)
-{
-    struct runs *each = arena_alloc(a, (size_t)point->partitions.n * sizeof(*each));
-    struct runs kept = {.v = all.v};
-
-    if (all.n == 0)
-        return each;
-    qsort(all.v, (size_t)all.n, sizeof(*all.v), compare_runs);
-    for (int i = 0; i < all.n; i++)
-        if (all.v[i].first < all.v[i].end && (kept.n == 0 || compare_runs(&kept.v[kept.n - 1], &all.v[i])))
-            kept.v[kept.n++] = all.v[i];
-    for (int i = 0; i < point->partitions.n; i++) {
-        const struct point_partition *p = &point->partitions.v[i];
-        const int from = find_run(&kept, p->series, p->runs_from),
-                  n = find_run(&kept, p->series, p->end) - from;
-
-        each[i] = (struct runs){.v = kept.v + from, .n = n, .capacity = n};
-    }
-    return each;
-}
-
-static bool runs_are_complete(const struct point_partition *p, const struct runs *runs)
-{
-    int64_t next = p->runs_from;
-
-    for (int i = 0; i < runs->n; next = runs->v[i++].end)
-        if (runs->v[i].first > next || (i > 0 && runs->v[i].first < next))
-            return false;
-    return next == p->end;
-}
-
-enum err point_read_runs(struct bucket_call *c, const struct restore_point *point, struct arena *a,
-                         struct runs **out)
-{
-    struct runs all = {0};
-    enum err err;
-
-    for (int i = 0; i < point->pages.n; i++) {
-        if ((err = page_read(c, &point->pages.v[i], a, &all)))
-            return err;
-        if (all.n > POINT_RUNS_MAX)
-            return object_fail_damaged(c, &point->id, "it has too many parts");
-    }
-    *out = point_assign_runs(point, all, a);
-    for (int i = 0; i < point->partitions.n; i++)
-        if (!runs_are_complete(&point->partitions.v[i], &(*out)[i]))
-            return object_fail_damaged(c, &point->id, "the offsets of a partition have a gap");
-    return E_OK;
 }

@@ -4,9 +4,17 @@
  * A request may take effect at any later time, when those objects are gone. So a point or a draft counts only with its receipt: an object
  * that the writer adds once it knows that the point has arrived in time. Without the point, a late receipt means nothing.
  *
+ * A point is complete, or else partial. A complete point has all partitions as of one cut, and each transaction whole or not at all. A
+ * partial point has what could be had, for example while one partition had no leader.
+ *
+ * A lineage is the points that one history of the cluster has written. If the cluster burns down, and an empty one gets the same id, that
+ * one begins a new lineage in the same folder. The numbers go on rising, so a lineage is a range of numbers, and is named by the first.
+ *
  * Memory: all parts of a point are in the arena that is passed along. */
 #pragma once
-#include "bucket/format/catalog.h"
+#include "base/containers/map.h"
+#include "bucket/format/receipt.h"
+#include "bucket/format/snapshot.h"
 
 /* Its records are those of the catalog from `start` to `runs_from`, and then those of the runs of its series up to `end`. These follow
  * each other without a gap, and the first may begin earlier. A new base begins a new series. */
@@ -20,6 +28,8 @@ struct point_partition {
     int64_t bytes;             /* about those of its runs */
     int32_t n_runs;
     uint32_t last_digest; /* batch_digest(); it tells the next point whether the log continues the series */
+    /* Only in a partial point. It has what was uploaded earlier: it may end too early, be empty, or begin with deleted records. */
+    bool is_stale;
 };
 
 struct restore_point {
@@ -28,11 +38,20 @@ struct restore_point {
     struct slice cluster_id;
     struct slice topic_defaults;               /* config/topic_config.h */
     int32_t generation;                        /* for the writer of the next point */
-    struct object_ref snapshot;                /* of the metadata (metadata/snapshot.h) */
+    struct snapshot_parts snapshot;            /* of the metadata */
     VECTOR(struct point_partition) partitions; /* by topic id and index */
     /* In no order. They may still list runs that no partition needs; the packs of those are kept too. */
     VECTOR(struct run_page) pages;
+    uint32_t lineage;         /* 0: the first one in its folder */
+    struct slice partial_why; /* a clause for the operator, in printable ASCII; empty: it is complete */
+    struct object_id
+        last_complete; /* of a partial point: the newest complete one of its lineage; no object: there is none */
+    struct receipt receipt; /* zeros, until point_read_receipt() has found one */
 };
+static inline bool point_is_partial(const struct restore_point *point)
+{
+    return point->partial_why.len > 0;
+}
 /* Points are numbered, because clocks jump. Two may get the same number. `newest` may be NULL. */
 struct object_id point_id_after(struct io *io, struct object_stamp stamp, const struct object_id *newest);
 static inline uint32_t point_number(const struct object_id *id)
@@ -60,9 +79,29 @@ enum err points_list(struct bucket_call *c, struct arena *a, struct point_ids *o
 enum err drafts_list(struct bucket_call *c, struct arena *a, struct point_ids *out);
 int point_ids_compare(const void *a, const void *b); /* the order of points_list() */
 
-/* Returns the runs of each partition in their order, as an array beside point->partitions. E_CORRUPT_MESSAGE also if they have a gap. */
-enum err point_read_runs(struct bucket_call *c, const struct restore_point *point, struct arena *a,
-                         struct runs **out);
-/* The same for runs that the caller has read, with their gaps. It reorders `all`, and the result points into it. */
+/* ---- the runs (point_runs.c). A point may have 100 million, so a reader takes a few partitions at a time ---- */
+
+/* Returns the runs of some partitions in their order, as an array beside `chosen`. That has `n` indexes into point->partitions; NULL
+ * chooses all. Call point_read_receipt() first, or all pages are read. If a partition's runs have a gap, object_is_lost() holds for the
+ * error, and *out has all runs that could be read. */
+enum err point_read_runs(struct bucket_call *c, const struct restore_point *point, const int *chosen, int n,
+                         struct arena *a, struct runs **out);
+enum { CHOSEN_RUNS_MAX = 1 << 25 };
+bool point_runs_are_complete(const struct point_partition *p, const struct runs *runs);
+/* For runs that the caller has read, with their gaps. It reorders `all`, and the result points into it. */
 struct runs *point_assign_runs(const struct restore_point *point, struct runs all, struct arena *a);
-enum { POINT_RUNS_MAX = 1 << 25 }; /* in all its pages */
+
+/* Those partitions, for a reader that looks at each page once and keeps no runs. */
+struct point_choice {
+    const struct restore_point *point;
+    const int *chosen;
+    int n;
+    VECTOR(const struct run_page *) pages; /* that can list their runs */
+    struct map by_series;
+};
+void point_choice_init(struct point_choice *x, struct bucket_call *c, const struct restore_point *point,
+                       const int *chosen, int n);
+void point_choice_drop(struct point_choice *x);
+const struct point_partition *point_choice_at(const struct point_choice *x, int i);
+/* Returns the chosen partition that needs this run, or NULL. Any thread may call it. */
+const struct point_partition *point_choice_find(const struct point_choice *x, const struct run *run);

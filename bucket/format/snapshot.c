@@ -2,59 +2,70 @@
 #include "bucket/format/snapshot.h"
 #include "bucket/format/encoding.h"
 #include "metadata/snapshot.h"
+#include <sys/param.h>
 
-enum { IMAGE_BYTES_MAX = 1 << 30 }; /* a small snapshot may decompress to any size */
+enum { IMAGE_LIMIT_MIN = 1 << 30 };
 
 enum err bucket_snapshot_write(struct bucket_call *c, struct object_stamp stamp, const struct image *image,
-                               struct object_ref *out)
+                               struct arena *a, struct snapshot_parts *out)
 {
     struct bytes b = {.heap = c->heap};
     struct snapshot_writer w;
+    enum err err = E_OK;
 
+    *out = (struct snapshot_parts){0};
     snapshot_start(&w, c->heap, image, NULL);
-    while (snapshot_write_batch(&w, SNAPSHOT_BATCH_MAX, &b))
-        continue;
+    for (bool has_more = true; has_more && !err; b.len = 0) {
+        while (has_more && b.len < SNAPSHOT_PART_BYTES)
+            has_more = snapshot_write_batch(&w, SNAPSHOT_BATCH_MAX, &b);
+        err = object_write(c, OBJECT_SNAPSHOT, stamp, bytes_slice(&b), vector_add(a, out));
+    }
     snapshot_end(&w);
-    const enum err err = object_write(c, OBJECT_SNAPSHOT, stamp, bytes_slice(&b), out);
     bytes_drop(&b);
     return err;
 }
 
-static enum err replay(struct bucket_call *c, const struct object_id *id, struct slice all,
-                       struct free_list *fl, struct image **out)
+/* A small snapshot may decompress to any size, so the heap may grow only up to `limit`. */
+static enum err replay_part(struct bucket_call *c, const struct object_id *id, struct slice part,
+                            size_t limit, struct snapshot_reader *r)
 {
-    const size_t limit = heap_used(fl->heap) + IMAGE_BYTES_MAX;
+    enum err err = E_OK;
+
+    for (size_t at = 0, used = 0; at < part.len && !err; at += used) {
+        if (heap_used(r->free_list->heap) > limit)
+            return bucket_fail(c, E_NOMEM,
+                               "the metadata of this restore point needs more than half of this machine's "
+                               "memory; run the command on a machine as large as the old controllers");
+        err = snapshot_read_batch(r, slice_of(part.p + at, part.len - at), &used);
+    }
+    if (err == E_UNSUPPORTED_VERSION)
+        return bucket_fail(c, err, "a newer version of weir has written the metadata of this restore point");
+    return err ? object_fail_damaged(c, id, r->why[0] ? r->why : "it is no valid snapshot") : E_OK;
+}
+
+enum err bucket_snapshot_read(struct bucket_call *c, const struct snapshot_parts *parts, struct free_list *fl,
+                              struct image **out)
+{
+    const size_t limit =
+        heap_used(fl->heap) + (size_t)MAX(io_memory_max(bucket_io(c->bucket)) / 2, IMAGE_LIMIT_MIN);
+    const struct object_id *first = parts->n > 0 ? &parts->v[0].id : &(struct object_id){0};
+    struct bytes b = {.heap = c->heap};
     struct snapshot_reader r;
     struct image *image;
     enum err err = E_OK;
 
     snapshot_read_start(&r, fl);
-    for (size_t at = 0, used = 0; at < all.len && !err; at += used)
-        err = heap_used(fl->heap) > limit
-                  ? E_NOMEM
-                  : snapshot_read_batch(&r, slice_of(all.p + at, all.len - at), &used);
-    const bool complete = !snapshot_read_end(&r, 0, id->stamp.metadata_epoch, &image);
-    if (complete && !err) {
-        image->offset = id->stamp.metadata_offset;
+    for (int i = 0; i < parts->n && !err; i++)
+        err = object_read(c, &parts->v[i], &b) ?: replay_part(c, &parts->v[i].id, bytes_slice(&b), limit, &r);
+    bytes_drop(&b);
+    const bool is_complete = !snapshot_read_end(&r, 0, first->stamp.metadata_epoch, &image);
+    if (is_complete && !err) {
+        image->offset = first->stamp.metadata_offset;
         *out = image;
         return E_OK;
     }
-    if (complete)
+    if (is_complete)
         image_unref(image, fl);
     free_list_drain(fl);
-    if (err == E_UNSUPPORTED_VERSION)
-        return bucket_fail(c, err, "a newer version of weir has written the metadata of this restore point");
-    return object_fail_damaged(c, id, r.why[0] ? r.why : "it is no valid snapshot");
-}
-
-enum err bucket_snapshot_read(struct bucket_call *c, const struct object_ref *ref, struct free_list *fl,
-                              struct image **out)
-{
-    struct bytes b = {.heap = c->heap};
-    enum err err = object_read(c, ref, &b);
-
-    if (!err)
-        err = replay(c, &ref->id, bytes_slice(&b), fl, out);
-    bytes_drop(&b);
-    return err;
+    return err ?: object_fail_damaged(c, first, "it is no valid snapshot");
 }

@@ -11,7 +11,7 @@ enum err restore_read_surviving_runs(struct restore *r)
 
         if (err && !object_is_lost(err))
             return err;
-        if (all.n > POINT_RUNS_MAX)
+        if (all.n > CHOSEN_RUNS_MAX)
             return bucket_fail(&r->source, E_CORRUPT_MESSAGE, "the restore point has too many parts");
     }
     r->runs = point_assign_runs(&r->point, all, &r->arena);

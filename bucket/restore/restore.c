@@ -198,7 +198,7 @@ static bool read_point(struct restore *r, const struct object_id *id)
         err = bucket_snapshot_read(&r->source, &r->point.snapshot, &r->free_list, &r->image);
     if (!err)
         err = r->o.skips_damaged ? restore_read_surviving_runs(r)
-                                 : point_read_runs(&r->source, &r->point, &r->arena, &r->runs);
+                                 : point_read_runs(&r->source, &r->point, NULL, 0, &r->arena, &r->runs);
     if (!err)
         r->label = make_label(r);
     return restore_check_bucket(r, &r->source, err);

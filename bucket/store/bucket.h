@@ -27,6 +27,8 @@ struct bucket_call {
     char why[BUCKET_WHY_MAX];    /* after an error: a sentence for the operator, without secrets */
     bool never_repeats;          /* so after a success, no copy of the request is still on its way */
     bool only_reads;             /* a put, a copy or a removal with this call is a bug */
+    /* For jobs.h. Runs work(state, 0) on this thread, and the others up to n - 1 meanwhile on any. NULL: there are no threads. */
+    void (*run_at_once)(struct heap *heap, void (*work)(void *state, int i), void *state, int n);
 };
 /* Sets c->why, and returns `err`. */
 enum err bucket_fail(struct bucket_call *c, enum err err, const char *format, ...)

@@ -198,8 +198,8 @@ enum err mark_point(struct marks *m, const struct object_id *id, struct object_i
     if (!err) {
         *previous = point.previous;
         mark_object(m, &receipt);
-        if (point.snapshot.id.kind)
-            mark_object(m, &point.snapshot.id);
+        for (int i = 0; i < point.snapshot.n; i++)
+            mark_object(m, &point.snapshot.v[i].id);
         err = mark_pages(m, point.pages.v, point.pages.n);
     }
     for (int i = 0; !err && i < point.partitions.n; i++)

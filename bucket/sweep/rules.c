@@ -1,7 +1,6 @@
 /* Expiry and candidates. Two objects with the same key are both kept if one is needed. */
 #include "bucket/sweep/rules.h"
 #include "base/check.h"
-#include "base/compression/codec.h"
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -18,15 +17,7 @@ int count_expired_points(const struct point_ids *points, const struct sweep_sett
     return n;
 }
 
-enum { SWEEPS_MASK = 7, COUNTED = 8, FLAG_BITS = 4 };
-
-uint64_t object_key(const struct object_id *id)
-{
-    uint8_t bytes[OBJECT_REF_BYTES];
-
-    object_ref_encode(&(struct object_ref){.id = *id}, bytes);
-    return xxh3_64(slice_of(bytes, sizeof(bytes))) << FLAG_BITS;
-}
+enum { SWEEPS_MASK = 7, COUNTED = 8, FLAG_BITS = OBJECT_KEY_FREE_BITS };
 
 static int compare_keys(const void *a, const void *b)
 {

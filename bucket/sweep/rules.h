@@ -20,10 +20,8 @@ int count_expired_points(const struct point_ids *points, const struct sweep_sett
 
 enum { CANDIDATES_MAX = 2 << 20 }; /* further ones wait for a place */
 
-uint64_t object_key(const struct object_id *id); /* a hash, whose lowest four bits are 0 */
-
 struct candidates {
-    VECTOR(uint64_t); /* a key, plus the number of sweeps */
+    VECTOR(uint64_t); /* an object_key(), plus the number of sweeps */
     int n_sorted;     /* the others are new in this sweep */
 };
 /* A sweep first spares all needed objects, then counts those that are listed, and then ends. Once it has been counted, an object may be

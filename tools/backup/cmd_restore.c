@@ -5,10 +5,10 @@
 #include "bucket/restore/restore.h"
 #include "metadata/topic_name.h"
 #include "tools/backup/source.h"
+#include "tools/backup/threads.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/client/session.h"
-#include <pthread.h>
 
 enum { PATIENCE_MS = 120000, LOG_EVERY_MS = 30000 };
 
@@ -46,37 +46,9 @@ static void send_calls(void *arg, struct client_call *calls, int n)
     session_call_all(((struct restore_command *)arg)->t, calls, n);
 }
 
-struct job {
-    pthread_t thread;
-    bool has_thread;
-    void (*work)(void *state, int i);
-    void *state;
-    int i;
-};
-
-static void *run_job(void *arg)
-{
-    const struct job *job = arg;
-
-    job->work(job->state, job->i);
-    return NULL;
-}
-
 static void run_at_once(void *arg, void (*work)(void *state, int i), void *state, int n)
 {
-    struct heap *heap = ((struct restore_command *)arg)->t->heap;
-    struct job *jobs = heap_alloc(heap, (size_t)n * sizeof(*jobs));
-
-    for (int i = 0; i < n; i++) {
-        jobs[i] = (struct job){.work = work, .state = state, .i = i};
-        jobs[i].has_thread = i > 0 && pthread_create(&jobs[i].thread, NULL, run_job, &jobs[i]) == 0;
-    }
-    for (int i = 0; i < n; i++)
-        if (jobs[i].has_thread)
-            pthread_join(jobs[i].thread, NULL);
-        else
-            run_job(&jobs[i]);
-    heap_free(heap, jobs);
+    threads_run_at_once(((struct restore_command *)arg)->t->heap, work, state, n);
 }
 
 /* With the source's server and credentials. */

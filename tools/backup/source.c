@@ -2,6 +2,7 @@
 #include "tools/backup/source.h"
 #include "base/text/properties.h"
 #include "base/text/text.h"
+#include "tools/backup/threads.h"
 #include "tools/cli/moment.h"
 #include "tools/cli/screen.h"
 #include "tools/metadata/point.h"
@@ -158,7 +159,7 @@ bool backup_source_open_except(struct tool *t, const char *unlikely, struct back
     *out = (struct backup_source){.t = t,
                                   .settings = backup_load_settings(t, flag_text(&t->flags, "bucket")),
                                   .cluster_id = flag_text(&t->flags, "cluster-id"),
-                                  .call.heap = t->heap};
+                                  .call = {.heap = t->heap, .run_at_once = threads_run_at_once}};
     if (!out->settings)
         return false;
     if (config_is_null(out->settings, C_bucket_url))

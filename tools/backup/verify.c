@@ -118,7 +118,7 @@ static enum err read_pages(struct verification *v, const struct restore_point *p
             v->on_loss(v, NULL, 0, 0, v->call->why);
         else if (err)
             return err;
-        if (all->n > POINT_RUNS_MAX)
+        if (all->n > CHOSEN_RUNS_MAX)
             return bucket_fail(v->call, E_CORRUPT_MESSAGE, "the restore point has too many parts");
     }
     return E_OK;

@@ -474,7 +474,7 @@ static bool begin_renewals(struct attempt *a)
         n += e->renewal != NULL;
         n_growing += e->series.saved.n_runs > 1;
     }
-    limits.runs_max = draft_count_runs(d) > POINT_RUNS_MAX / 4 ? POINT_RUNS_MAX / 4 / n_growing : INT64_MAX;
+    limits.runs_max = draft_count_runs(d) > CHOSEN_RUNS_MAX / 4 ? CHOSEN_RUNS_MAX / 4 / n_growing : INT64_MAX;
     each_entry (e, a) {
         const enum renewal renewal =
             e->may_copy ? series_renewal(&e->series, e->is_compacted, &limits) : RENEWAL_NONE;
@@ -506,7 +506,7 @@ static void finish_renewals(struct attempt *a)
 
 static enum attempt_need publish(struct attempt *a)
 {
-    const bool is_too_large = draft_count_runs(a->draft) > POINT_RUNS_MAX;
+    const bool is_too_large = draft_count_runs(a->draft) > CHOSEN_RUNS_MAX;
     const struct slice topic = topic_name(a, a->new_base.topic_id);
 
     if (a->n_new_bases > 0)

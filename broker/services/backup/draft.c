@@ -98,6 +98,7 @@ void draft_close(struct draft *d)
         draft_drop_renewal(d, &d->entries.v[i]);
     vector_drop(d->heap, &d->entries);
     vector_drop(d->heap, &d->pages);
+    vector_drop(d->heap, &d->snapshot);
     vector_drop(d->heap, &d->new_runs);
     *d = (struct draft){
         .heap = d->heap, .n_page_failures = d->n_page_failures, .newest_point = d->newest_point};
@@ -290,11 +291,19 @@ static enum err write_pages(struct draft *d, struct bucket_call *c, struct objec
 static enum err write_snapshot(struct draft *d, struct bucket_call *c, const struct publication *p)
 {
     const uint64_t hash = image_hash(p->metadata->image, d->heap);
+    struct snapshot_parts parts;
+    struct arena a;
 
-    if (d->snapshot.id.kind && hash == d->snapshot_hash)
+    if (d->snapshot.n > 0 && hash == d->snapshot_hash)
         return E_OK;
+    arena_init(&a, d->heap, SIZE_MAX);
+    const enum err err = bucket_snapshot_write(c, p->stamp, p->metadata->image, &a, &parts);
     d->snapshot_hash = hash;
-    return bucket_snapshot_write(c, p->stamp, p->metadata->image, &d->snapshot);
+    d->snapshot.n = 0;
+    for (int i = 0; i < parts.n; i++)
+        *vector_add(d->heap, &d->snapshot) = parts.v[i];
+    arena_drop(&a);
+    return err;
 }
 
 static struct restore_point make_point(const struct draft *d, const struct publication *p, struct arena *a)

@@ -32,7 +32,7 @@ struct draft {
     VECTOR(struct draft_entry) entries; /* by topic id and index */
     VECTOR(struct run_page) pages;      /* the first one is cleaned next */
     struct runs new_runs;
-    struct object_ref snapshot;
+    struct snapshot_parts snapshot;
     uint64_t snapshot_hash;
 };
 

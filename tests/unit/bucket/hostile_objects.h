@@ -35,7 +35,7 @@ static inline void make_originals(const struct sample *s, struct slice out[HOSTI
     out[HOSTILE_INDEX] = copy_of(&s->runs[0].index);
     out[HOSTILE_PAGE] = copy_of(&s->catalog.pages.v[0].ref);
     out[HOSTILE_CATALOG] = copy_of(&s->catalog_ref);
-    out[HOSTILE_SNAPSHOT] = copy_of(&s->point.snapshot);
+    out[HOSTILE_SNAPSHOT] = copy_of(s->point.snapshot.v);
     out[HOSTILE_POINT] = fields_of(key_of(&s->point.id));
     out[HOSTILE_STATE] = fields_of(CLUSTER "/sweep/state");
 }
@@ -89,7 +89,8 @@ static inline bool use_point(const struct object_id *id, struct slice fields)
     struct runs *runs;
 
     ASSERT(!sealed_write(&w.call, object_name(id, (char[BUCKET_NAME_MAX]){0}), OBJECT_POINT, fields));
-    if (point_read(&w.call, id, &w.arena, &point) || point_read_runs(&w.call, &point, &w.arena, &runs))
+    if (point_read(&w.call, id, &w.arena, &point) ||
+        point_read_runs(&w.call, &point, NULL, 0, &w.arena, &runs))
         return false;
     for (int i = 0; i < point.partitions.n; i++) {
         const struct point_partition *p = &point.partitions.v[i];
@@ -137,8 +138,8 @@ static inline bool use_hostile(struct sample s, enum hostile_kind kind, struct s
         return !tier_catalog_read(&w.call, &ref, &w.arena, &s.catalog) && use_catalog(&s.catalog) &&
                !tier_catalog_trim(&w.call, stamp(), &w.arena, &s.catalog, 1);
     case HOSTILE_SNAPSHOT:
-        ref = replace_content(s.point.snapshot, content);
-        if (bucket_snapshot_read(&w.call, &ref, &w.free_list, &image))
+        ref = replace_content(s.point.snapshot.v[0], content);
+        if (bucket_snapshot_read(&w.call, &(struct snapshot_parts){{&ref, 1, 1}}, &w.free_list, &image))
             return false;
         image_unref(image, &w.free_list);
         return true;

@@ -151,7 +151,7 @@ static inline struct sample sample_objects(void)
     *vector_add(&w.arena, &s.point.partitions) = (struct point_partition){
         .topic = TOPIC_ID, .runs_from = 4, .end = 6, .catalog = s.catalog_ref, .series = 9};
     image_seal(empty);
-    ASSERT(!bucket_snapshot_write(&w.call, stamp(), empty, &s.point.snapshot));
+    ASSERT(!bucket_snapshot_write(&w.call, stamp(), empty, &w.arena, &s.point.snapshot));
     image_unref(empty, &w.free_list);
     return s;
 }

@@ -319,7 +319,7 @@ static void write_point(struct command_run *r)
     *vector_add(c.heap, &point.partitions) = (struct point_partition){.topic = id, .end = 5, .series = 9};
     CHECK_OK(pack_upload(&c, pack, point.id.stamp, &r->tool.arena, &runs));
     CHECK_OK(page_write(&c, point.id.stamp, runs.v, 1, vector_add(c.heap, &point.pages)));
-    CHECK_OK(bucket_snapshot_write(&c, point.id.stamp, image, &point.snapshot));
+    CHECK_OK(bucket_snapshot_write(&c, point.id.stamp, image, &r->tool.arena, &point.snapshot));
     CHECK_OK(point_write(&c, &point, INT64_MAX));
     snprintf(point_label, sizeof(point_label), ID "/%s", object_name(&point.id, (char[BUCKET_NAME_MAX]){0}));
     bucket_close(c.bucket);

@@ -44,14 +44,21 @@ static struct object_ref fixed_ref(enum object_kind kind)
 BUCKET_TEST(bucket_format, writes_golden_bytes)
 {
     struct run packed = sample_run(2, 4, 1), run = {2, 4, 0x21, 0x22, 0x23, fixed_ref(OBJECT_PACK)};
-    struct run_page page, summary = {fixed_ref(OBJECT_PAGE), 0, 2, 0x31, 0x32, 1};
+    struct run_page page, summary = {fixed_ref(OBJECT_PAGE), 0, 2, 0x31, 0x32, .n_runs = 1};
     struct tier_catalog catalog = {
         TOPIC_ID, 6, 1, 4, {&summary, 1, 1}, {{&run, 1, 1}}, {&(struct epoch_row){8, 1}, 1, 1}, SLICE("p")};
     struct point_partition partition = {
         TOPIC_ID, 6, 1, 4, 5, fixed_ref(OBJECT_CATALOG), 0x41, 0x42, 0x43, 0x44, .last_digest = 0x45};
     const struct object_id id = fixed_ref(OBJECT_POINT).id;
-    const struct restore_point point = {
-        id, id, SLICE("c"), SLICE("d"), 9, fixed_ref(OBJECT_SNAPSHOT), {&partition, 1, 1}, {&summary, 1, 1}};
+    struct object_ref snapshot = fixed_ref(OBJECT_SNAPSHOT);
+    const struct restore_point point = {id,
+                                        id,
+                                        SLICE("c"),
+                                        SLICE("d"),
+                                        9,
+                                        {{&snapshot, 1, 1}},
+                                        {&partition, 1, 1},
+                                        .pages = {&summary, 1, 1}};
     struct object_ref ref;
 
     CHECK_OK(page_write(&w.call, stamp(), &run, 1, &page));

@@ -112,7 +112,7 @@ BUCKET_TEST(bucket_sweep, removes_only_garbage_and_only_in_time)
         CHECK_EQ(s3_server_count(w.server), with_state - (i == 6 ? 3 : 0));
     }
     CHECK(!exists(of_tier.runs[2].index.id) && !exists(of_tier.point.pages.v[0].ref.id) &&
-          !exists(of_tier.point.snapshot.id));
+          !exists(of_tier.point.snapshot.v[0].id));
 }
 
 /* A sweep reports a pack that a tier or the newest point has lost, and removes nothing until neither needs it. */

@@ -144,7 +144,7 @@ static struct restore_point expect_point(void)
     CHECK_STR(x.attempt.problem, "");
     CHECK_EQ(x.attempt.outcome, ATTEMPT_WRITTEN);
     CHECK_OK(point_read(&w.call, &x.draft.newest_point, &w.arena, &point));
-    CHECK_OK(point_read_runs(&w.call, &point, &w.arena, &runs));
+    CHECK_OK(point_read_runs(&w.call, &point, NULL, 0, &w.arena, &runs));
     return point;
 }
 

@@ -205,7 +205,7 @@ static void compare_point_with_log(struct loop *loop, void *arg)
     call.bucket = bucket_open(w->nodes.client, w->nodes.v[0]->config, WEIR_NODE_CLUSTER_ID, call.why);
     CHECK_OK(sim_file_read(w->nodes.sim, OWNER, SEGMENT, 0, log, sizeof(log), &len));
     CHECK_OK(point_read(&call, &id, &a, &point));
-    CHECK_OK(point_read_runs(&call, &point, &a, &runs));
+    CHECK_OK(point_read_runs(&call, &point, NULL, 0, &a, &runs));
     for (int i = 0; i < runs->n; i++) {
         struct slice batches;
 

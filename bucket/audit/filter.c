@@ -1,0 +1,56 @@
+#include "bucket/audit/filter.h"
+#include "base/containers/map.h"
+#include <sys/param.h>
+
+enum { BYTES_PER_OBJECT = 32, OBJECTS_MIN = 2048 };
+
+void object_filter_init(struct object_filter *f, struct bucket_call *c, int64_t expected_objects,
+                        size_t bytes_max, int probes_max)
+{
+    const uint64_t objects = (uint64_t)MAX(expected_objects, OBJECTS_MIN);
+    const size_t bytes = MIN(objects, bytes_max / BYTES_PER_OBJECT) * BYTES_PER_OBJECT;
+    const uint64_t best_probes = bytes * 8 / objects * 2 / 3; /* they set half of all bits */
+
+    *f = (struct object_filter){.heap = c->heap,
+                                .bits = heap_alloc(c->heap, bytes),
+                                .n_bits = 8 * bytes,
+                                .n_probes = (int)MIN(MAX(best_probes, 1), (uint64_t)probes_max)};
+    io_random(bucket_io(c->bucket), &f->seed, sizeof(f->seed));
+}
+
+void object_filter_drop(struct object_filter *f)
+{
+    heap_free(f->heap, f->bits);
+    f->bits = NULL;
+}
+
+/* Returns the next bit of the key whose hash *state began as. */
+static uint64_t next_bit(const struct object_filter *f, uint64_t *state)
+{
+    *state = *state * UINT64_C(6364136223846793005) + 1;
+    return (uint64_t)((unsigned __int128)*state * f->n_bits >> 64);
+}
+
+void object_filter_add(struct object_filter *f, uint64_t key)
+{
+    uint64_t state = map_hash(f->seed, slice_of(&key, sizeof(key)));
+
+    for (int i = 0; i < f->n_probes; i++) {
+        const uint64_t bit = next_bit(f, &state);
+
+        f->bits[bit / 8] |= (uint8_t)(1 << bit % 8);
+    }
+}
+
+bool object_filter_may_have(const struct object_filter *f, uint64_t key)
+{
+    uint64_t state = map_hash(f->seed, slice_of(&key, sizeof(key)));
+
+    for (int i = 0; i < f->n_probes; i++) {
+        const uint64_t bit = next_bit(f, &state);
+
+        if (!(f->bits[bit / 8] >> bit % 8 & 1))
+            return false;
+    }
+    return true;
+}

@@ -233,13 +233,13 @@ static void check_record(struct bucket_history *h, const struct cut *cut, const 
     const struct cut_log *in = &cut->logs[r->log->number];
     const struct transaction *t = r->transaction;
 
-    DEMAND(h, r->log->name, r->acked_ns >= cut->began_ns || r->offset < in->end,
+    DEMAND(h, r->log->name, r->acked_ns >= cut->began_ns || r->offset < in->end || in->is_stale,
            "%s ends at %" PRId64 ", but offset %" PRId64 " was acknowledged before it began, at %.3f",
            cut->name, in->end, r->offset, (double)r->acked_ns / NS_PER_S);
     DEMAND(h, r->log->name,
            r->offset < in->start || r->offset >= in->end || cut->records[r->number] || r->log->is_compacted,
            "%s lacks the record at %" PRId64, cut->name, r->offset);
-    if (!t)
+    if (!t || cut->is_partial)
         return;
     DEMAND(h, r->log->name, is_visible(cut, r) == is_visible(cut, t->first),
            "%s has half a transaction: it %s offset %" PRId64 ", unlike offset %" PRId64 " of %s", cut->name,
@@ -309,9 +309,9 @@ void history_check_cut(struct bucket_history *h, const struct cut *cut)
         if (!cut->logs[i].is_there)
             continue;
         history_check_start(h, log, cut->logs[i].start, cut->name);
-        if (log->topic == KEYED)
+        if (log->topic == KEYED && !cut->logs[i].is_stale)
             check_keys(h, cut, log);
-        if (log->topic == MADE && cut->has_group)
+        if (log->topic == MADE && cut->has_group && !cut->is_partial)
             check_copier(h, cut, log);
     }
 }

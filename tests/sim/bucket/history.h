@@ -8,6 +8,7 @@
  * Of a cut: 5. it has every record and every commit that was acknowledged before it began
  *           6. it has each transaction whole or not at all; that of the copier only with its input and its offset
  *           7. each compacted key has the value that it had at the cut's end
+ * A partial cut is spared demand 6, and the commits of demand 5. Its stale partitions are spared demands 5 and 7 too.
  *
  * RISKY may lose records whenever its leader changes, except those that are tiered.
  * Memory: everything stays until the heap is dropped. */
@@ -130,9 +131,11 @@ enum visibility { UNSEEN, UNDECIDED, ABORTED, VISIBLE };
 struct cut {
     const char *name;
     int64_t began_ns;
+    bool is_partial;
     struct cut_log {
         bool is_there;
         int64_t start, end;
+        bool is_stale;
     } logs[LOGS_MAX];
     uint8_t *records; /* enum visibility, by their numbers */
     bool has_group;

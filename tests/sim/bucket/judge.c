@@ -212,8 +212,9 @@ static void add_point(struct bucket_judge *j, const struct stored_object *o)
     const int64_t began_ns = find_stamp_ns(j, o);
     const char *name = arena_printf(&h->arena, "the point of %.3f", SECONDS(began_ns));
 
-    history_tell(h, "points", "node %d writes %s, %.31s", o->writer, name, strrchr(o->key, '/') + 1);
     *p = (struct judged_point){o, now_ns(j), stored_point_read(&j->objects, name, o), began_ns};
+    history_tell(h, "points", "node %d writes %s, %.31s%s", o->writer, name, strrchr(o->key, '/') + 1,
+                 p->root.is_partial ? ", which is partial" : "");
     *vector_add(&h->arena, &p->root.objects) = o->receipt;
     count_needs(j, &p->root, 1);
 }
@@ -231,6 +232,16 @@ static bool has_newer_point(const struct bucket_judge *j, const struct judged_po
             return true;
     }
     return false;
+}
+
+/* True if the point is complete, and only partial points had followed it by that time. */
+static bool is_last_complete(const struct bucket_judge *j, const struct judged_point *p, int64_t at_ns)
+{
+    for (const struct judged_point *later = j->points.v; later < j->points.v + j->points.n; later++)
+        if (later->confirmed_ns <= at_ns && !later->root.is_partial &&
+            strcmp(later->object->key, p->object->key) > 0)
+            return false;
+    return !p->root.is_partial;
 }
 
 static void on_put(struct bucket_judge *j, int node, struct stored_object *o, struct slice content)
@@ -272,6 +283,7 @@ static void on_removal(struct bucket_judge *j, int node, struct stored_object *o
         DEMAND(h, "points",
                has_newer_point(j, p, j->has_wrong_clocks ? INT32_MIN : j->retention_ms, now_ns(j)),
                "%s hasn't expired", p->root.name);
+        DEMAND(h, "points", !is_last_complete(j, p, now_ns(j)), "%s is the last complete one", p->root.name);
         count_needs(j, &p->root, -1);
         tally_add(TALLY_bucket_points_expired, 1);
     } else if (o->kind != STORED_DRAFT) { /* it has no records, and nothing refers to it */
@@ -308,7 +320,8 @@ static bool is_garbage(const struct bucket_judge *j, const struct stored_object 
     if (o->kind != STORED_POINT)
         return o->needs + o->unconfirmed_needs == 0 && MAX(o->needed_ns, o->spared_ns) <= since_ns;
     if (o->receipt)
-        return has_newer_point(j, find_point(j, o), j->retention_ms, since_ns);
+        return has_newer_point(j, find_point(j, o), j->retention_ms, since_ns) &&
+               !is_last_complete(j, find_point(j, o), since_ns);
     for (int i = 0; i < j->points.n; i++)
         if (j->points.v[i].object->removed_ns <= since_ns && strcmp(j->points.v[i].object->key, o->key) > 0)
             return true;

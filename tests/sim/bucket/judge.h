@@ -3,7 +3,8 @@
  * Demands: 1. the cluster and its tools change only their own folder
  *          2. no object gets other bytes. Only the sweeper's own do
  *          3. all that a root leads to exists, and stays until no root has needed it for the grace period
- *          4. a point stays until there is one that is backup.retention.ms newer; with wrong clocks, until there is a later one
+ *          4. a point stays until there is one that is backup.retention.ms newer; with wrong clocks, until there is a later one.
+ *             A complete point also stays until there is a later complete one
  *          5. a tier's start and end never fall, it goes only if a user says so, and its catalog has the records (history.h)
  *          6. each point has each partition, and is a right cut (history.h)
  *

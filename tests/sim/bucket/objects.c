@@ -44,6 +44,7 @@ struct document {
     struct stored_objects *all;
     struct stored_root *root;
     struct slice rest;
+    int version;
 };
 
 static struct slice take(struct document *d, int64_t len)
@@ -85,8 +86,10 @@ static struct slice follow(struct document *d)
 static struct document open_document(const struct document *from, struct slice bytes)
 {
     struct document d = {from->all, from->root, bytes};
-    const enum codec codec = take(&d, 2).p[1];
     struct bytes plain;
+
+    d.version = take(&d, 1).p[0];
+    const enum codec codec = take(&d, 1).p[0];
 
     if (codec == CODEC_NONE)
         return d;
@@ -149,6 +152,24 @@ struct stored_root stored_catalog_read(struct stored_objects *all, const char *n
     return root;
 }
 
+static void read_version_2(struct document *d)
+{
+    struct stored_root *root = d->root;
+
+    root->lineage = take32(d);
+    root->is_partial = take(d, take32(d)).len > 0;
+    (void)take(d, ID_BYTES);
+    for (int64_t n = take32(d); n > 0; n--) {
+        const int64_t at = take32(d);
+
+        SIM_CHECK(root->is_partial && at < root->partitions.n, "%s can't have that stale partition",
+                  root->name);
+        root->partitions.v[at].is_stale = true;
+    }
+    for (int64_t n = take32(d); n > 0; n--)
+        (void)follow(d);
+}
+
 struct stored_root stored_point_read(struct stored_objects *all, const char *name,
                                      const struct stored_object *point)
 {
@@ -175,6 +196,8 @@ struct stored_root stored_point_read(struct stored_objects *all, const char *nam
         (void)take(&d, 2 * 8 + 2 * 4);
     }
     read_pages(&d, &root.runs);
+    if (d.version >= 2)
+        read_version_2(&d);
     return root;
 }
 

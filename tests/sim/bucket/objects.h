@@ -48,6 +48,7 @@ struct stored_partition {
     int index;
     int64_t start, runs_from, end;
     uint64_t series;
+    bool is_stale;
     struct stored_runs tiered;
 };
 
@@ -56,7 +57,10 @@ struct stored_root {
     const char *name;
     VECTOR(struct stored_object *) objects;
     struct stored_runs runs;
-    VECTOR(struct stored_partition) partitions; /* of a point */
+    /* Of a point. */
+    VECTOR(struct stored_partition) partitions;
+    bool is_partial;
+    int64_t lineage;
 };
 struct stored_root stored_catalog_read(struct stored_objects *all, const char *name, struct slice ref);
 struct stored_root stored_point_read(struct stored_objects *all, const char *name,

@@ -17,8 +17,9 @@ static const struct stored_partition *find_partition(const struct judged_point *
 
 const struct stored_partition *judged_point_find(const struct judged_point *p, const struct known_log *log)
 {
-    return log->topic == RISKY && p->began_ns <= log->elected_ns ? NULL
-                                                                 : find_partition(p, log->id, log->index);
+    const struct stored_partition *in = find_partition(p, log->id, log->index);
+
+    return in && log->topic == RISKY && (p->began_ns <= log->elected_ns || in->is_stale) ? NULL : in;
 }
 
 static struct stored_batches read_batches(struct bucket_history *h, const struct judged_point *p,
@@ -95,13 +96,14 @@ void bucket_judge_check_point(struct bucket_judge *j, const struct judged_point 
         batches = read_batches(h, p, in, log->name, &a);
         for (int k = 0; k < batches.n; k++)
             history_read_batch(h, &r, &batches.v[k], find_visibility(&batches, k));
-        cut.logs[i] = (struct cut_log){true, in->start, in->end};
+        cut.logs[i] = (struct cut_log){true, in->start, in->end, in->is_stale};
     }
     if ((in = find_partition(p, j->offsets_topic, 0))) {
         batches = read_batches(h, p, in, "__consumer_offsets-0", &a);
         read_group_offsets(&batches, cut.group_offsets);
     }
     cut.has_group = true;
+    cut.is_partial = p->root.is_partial;
     history_check_cut(h, &cut);
     arena_drop(&a);
     tally_add(TALLY_bucket_points, 1);

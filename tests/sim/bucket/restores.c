@@ -25,7 +25,12 @@ struct rehearsal {
 
 static struct judged_point draw_point(const struct bucket_world *w)
 {
-    return w->judge.points.v[bucket_world_below(w, w->judge.points.n)];
+    for (;;) {
+        const struct judged_point *p = &w->judge.points.v[bucket_world_below(w, w->judge.points.n)];
+
+        if (!p->root.is_partial)
+            return *p;
+    }
 }
 
 /* ---- the tool ---- */

@@ -194,9 +194,10 @@ static const char *find_unswept(struct bucket_world *w)
 {
     const struct bucket_judge *j = &w->judge;
     const char *key = bucket_judge_find_garbage(j, w->calm_ns);
+    const struct judged_point *last = j->points.n > 0 ? &j->points.v[j->points.n - 1] : NULL;
 
-    if (w->backs_up && (j->points.n == 0 || j->points.v[j->points.n - 1].began_ns < w->calm_ns))
-        return "there is no new restore point";
+    if (w->backs_up && (!last || last->began_ns < w->calm_ns || last->root.is_partial))
+        return "there is no new complete point";
     if (s3_server_find(w->server, arena_printf(&w->history->arena, "%s/sweep/hold", w->nodes[1]->cluster_id)))
         return "the sweeper waits for an operator";
     return key ? arena_printf(&w->history->arena, "%s is left over", key) : NULL;

@@ -85,7 +85,7 @@ static struct slice follow(struct document *d)
 
 static struct document open_document(const struct document *from, struct slice bytes)
 {
-    struct document d = {from->all, from->root, bytes};
+    struct document d = {from->all, from->root, .rest = bytes};
     struct bytes plain;
 
     d.version = take(&d, 1).p[0];
@@ -148,7 +148,7 @@ struct stored_root stored_catalog_read(struct stored_objects *all, const char *n
     struct stored_root root = {.name = name};
 
     if (ref.len > 0)
-        read_catalog(&(struct document){all, &root, ref}, &root.runs);
+        read_catalog(&(struct document){all, &root, .rest = ref}, &root.runs);
     return root;
 }
 
@@ -174,7 +174,7 @@ struct stored_root stored_point_read(struct stored_objects *all, const char *nam
                                      const struct stored_object *point)
 {
     struct stored_root root = {.name = name};
-    struct document d = {all, &root, point->content};
+    struct document d = {all, &root, .rest = point->content};
 
     (void)take(&d, HEADER_BYTES);
     d = open_document(&d, take(&d, (int64_t)d.rest.len - SEAL_BYTES));

@@ -128,6 +128,34 @@ void io_unlock(struct io *io)
     pthread_mutex_unlock(&io->pool_lock);
 }
 
+struct io_condition {
+    pthread_cond_t variable;
+};
+
+struct io_condition *io_condition_new(struct io *io)
+{
+    struct io_condition *condition = heap_alloc(io->heap, sizeof(*condition));
+
+    ASSERT(pthread_cond_init(&condition->variable, NULL) == 0);
+    return condition;
+}
+
+void io_condition_drop(struct io *io, struct io_condition *condition)
+{
+    pthread_cond_destroy(&condition->variable);
+    heap_free(io->heap, condition);
+}
+
+void io_condition_wait(struct io *io, struct io_condition *condition)
+{
+    pthread_cond_wait(&condition->variable, &io->pool_lock);
+}
+
+void io_condition_wake(struct io_condition *condition)
+{
+    pthread_cond_signal(&condition->variable);
+}
+
 int64_t io_memory_max(struct io *io)
 {
     return io->memory_max;

@@ -8,7 +8,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { HEAD_MAX = 64 << 10, IDLE_MAX = 32, SESSION_BUFFER_BYTES = 128 << 10, RESERVE_MAX = 128 << 20 };
+enum { IDLE_MAX = 128 }; /* a command's threads all keep their connections (bucket/store/jobs.h) */
+enum { HEAD_MAX = 64 << 10, SESSION_BUFFER_BYTES = 128 << 10, RESERVE_MAX = 128 << 20 };
 
 /* clang-format off */
 #define FUNCTIONS(X) \

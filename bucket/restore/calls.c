@@ -82,7 +82,7 @@ void restore_count_bytes(struct restore *r, int64_t bytes)
 void restore_run_jobs(struct restore *r, void (*work)(void *state, int i), void *state, int n)
 {
     if (r->o.host.run_at_once)
-        r->o.host.run_at_once(r->o.host.arg, work, state, n);
+        r->o.host.run_at_once(r->heap, work, state, n);
     else
         for (int i = 0; i < n; i++)
             work(state, i);

@@ -14,6 +14,7 @@
 #include "base/check.h"
 #include "base/text/text.h"
 #include "bucket/restore/restore.h"
+#include "bucket/restore/run_reader.h"
 #include "config/topic_config.h"
 #include "proto/schema/CreateAcls.h"
 #include "proto/schema/IncrementalAlterConfigs.h"
@@ -57,8 +58,9 @@ struct restored_topic {
     struct restored_partition *partitions;
     enum topic_state state;
     bool is_tiered;
-    bool is_planned;     /* its partitions are in restore.partitions */
-    const char *failure; /* why this command gives it up; NULL: it doesn't */
+    bool is_planned; /* its partitions are in restore.partitions */
+    const char *_Atomic
+        failure; /* why this command gives it up; NULL: it doesn't. Downloads read it on their threads */
 };
 
 /* The committed offset of a consumer group, or the start offset of a share group. */
@@ -185,21 +187,15 @@ const struct RestoreMetadataResponse *restore_ask_controller(struct restore *r,
 
 /* ---- download.c ---- */
 
-struct wanted_run {
-    struct run *run;
-    struct restored_partition *partition;
-    int64_t rank;
-    int64_t hole_end; /* of the last lost offsets before it; 0: there are none */
-};
 struct download {
-    VECTOR(struct wanted_run);
-    int64_t bytes;
+    struct run_reader reader;
     /* Gets each batch that has offsets of the partition. It has its new producer id. */
     void (*take)(struct download *d, struct restored_partition *p, struct batch_view *batch);
     bool (*flush)(struct download *d); /* runs after every few megabytes; may be NULL */
-    /* In place of take(): gets each run that is missing or damaged, on any thread. */
+    /* In place of take(): gets each run that is missing or damaged. */
     void (*lose)(struct run *run);
     struct restore *restore;
+    int64_t gathered_bytes, gathered_runs; /* since the last flush */
 };
 void download_add(struct download *d, struct restored_partition *p, const struct runs *runs, int64_t from);
 bool download_run(struct download *d); /* also frees it */

@@ -95,7 +95,7 @@ bool restore_find_losses(struct restore *r, struct restored_partition *const *v,
         download_add(&d, v[i], &v[i]->tiered_runs, v[i]->saved.start);
         download_add(&d, v[i], &v[i]->runs, v[i]->saved.start);
     }
-    restore_begin_step(r, "Looking for damage", d.bytes);
+    restore_begin_step(r, "Looking for damage", d.reader.bytes);
     download_run(&d);
     r->progress.step = NULL;
     for (int i = 0; i < n && !r->err; i++) {

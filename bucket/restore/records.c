@@ -265,8 +265,8 @@ static bool send_missing_records(struct restore *r)
         if (!p->is_behind && (p->topic->is_tiered || restore_add_tiered_runs(r, p)))
             download_add(&d, p, &p->runs, p->queued_end);
     }
-    if (d.n > 0)
-        restore_begin_step(r, "Restoring records", d.bytes);
+    if (d.reader.n > 0)
+        restore_begin_step(r, "Restoring records", d.reader.bytes);
     if (!download_run(&d))
         return false;
     for (int i = 0; i < r->partitions.n; i++) {

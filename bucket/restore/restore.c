@@ -12,11 +12,12 @@ struct restore *restore_new(const struct restore_options *options)
     struct heap *heap = io_heap(options->io);
     struct restore *r = heap_alloc(heap, sizeof(*r));
 
-    *r = (struct restore){.o = *options,
-                          .heap = heap,
-                          .source = {.heap = heap, .only_reads = true},
-                          .why = "",
-                          .label = SLICE("")};
+    *r = (struct restore){
+        .o = *options,
+        .heap = heap,
+        .source = {.heap = heap, .only_reads = true, .run_at_once = options->host.run_at_once},
+        .why = "",
+        .label = SLICE("")};
     if (!r->o.new_name)
         r->o.new_name = r->o.topic;
     arena_init(&r->arena, heap, SIZE_MAX);

@@ -27,8 +27,8 @@ struct restore_progress {
 struct restore_host {
     /* Sends the calls in any order, and returns when each has its `err` and `out`. Routes are client_any() and client_node(). */
     void (*send)(void *arg, struct client_call *calls, int n);
-    /* Runs work(state, 0) on this thread, and the others up to n - 1 meanwhile on any. NULL: one after the other. */
-    void (*run_at_once)(void *arg, void (*work)(void *state, int i), void *state, int n);
+    /* As in bucket_call; may be NULL. */
+    void (*run_at_once)(struct heap *heap, void (*work)(void *state, int i), void *state, int n);
     /* Opens the folder of the cluster that is restored into, as bucket_open() does. `url` is its bucket.url. */
     struct bucket *(*open_folder)(void *arg, const char *url, const char *cluster_id,
                                   char why[BUCKET_WHY_MAX]);

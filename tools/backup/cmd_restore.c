@@ -46,11 +46,6 @@ static void send_calls(void *arg, struct client_call *calls, int n)
     session_call_all(((struct restore_command *)arg)->t, calls, n);
 }
 
-static void run_at_once(void *arg, void (*work)(void *state, int i), void *state, int n)
-{
-    threads_run_at_once(((struct restore_command *)arg)->t->heap, work, state, n);
-}
-
 /* With the source's server and credentials. */
 static struct bucket *open_target_folder(void *arg, const char *url, const char *cluster_id,
                                          char why[BUCKET_WHY_MAX])
@@ -311,7 +306,7 @@ void cmd_restore(struct tool *t)
     struct restore_command c = {.t = t};
     const struct restore_options options = {.io = t->io,
                                             .host = {.send = send_calls,
-                                                     .run_at_once = run_at_once,
+                                                     .run_at_once = threads_run_at_once,
                                                      .open_folder = open_target_folder,
                                                      .show_progress = show_progress,
                                                      .arg = &c},

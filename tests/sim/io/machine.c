@@ -377,6 +377,25 @@ void io_unlock(struct io *io)
     io->locked = false;
 }
 
+/* The simulator has one thread, so nobody could end a wait. */
+struct io_condition *io_condition_new(struct io *io)
+{
+    return NULL;
+}
+
+void io_condition_drop(struct io *io, struct io_condition *condition)
+{
+}
+
+void io_condition_wait(struct io *io, struct io_condition *condition)
+{
+    ASSERT(!"a simulated node waits for a thread");
+}
+
+void io_condition_wake(struct io_condition *condition)
+{
+}
+
 void sim_files_max(struct sim *s, int n)
 {
     s->files_max = n;

@@ -1,0 +1,193 @@
+#include "bucket/restore/run_reader.h"
+#include "bucket/format/encoding.h"
+#include "bucket/store/jobs.h"
+#include <stdlib.h>
+
+enum { SKIPPED_BYTES_MAX = 256 << 10 }; /* to download so many takes less time than another request */
+
+/* Runs that lie close to each other in one pack. Each span is one job. */
+struct span {
+    const struct wanted_run *v;
+    int n;
+    struct span_result *result; /* NULL: it isn't read yet, was left out, or is taken */
+};
+
+struct span_result {
+    struct arena arena;
+    struct bytes bytes;
+    struct run_result *runs;
+};
+
+struct spans {
+    VECTOR(struct span);
+    struct run_reader *reader;
+};
+
+/* ---- the order of the requests ---- */
+
+/* A run's rank is the time of its pack, but it never falls within an owner: the leaders' clocks differ. */
+void run_reader_add(struct run_reader *reader, struct heap *heap, struct wanted_run wanted)
+{
+    const struct wanted_run *last = reader->n > 0 ? &reader->v[reader->n - 1] : NULL;
+    const int64_t ms = wanted.run->index.id.stamp.ms;
+    const int64_t last_rank = last && last->owner == wanted.owner ? last->rank : -1;
+
+    if (wanted.run->bytes == 0)
+        return;
+    wanted.rank = ms > last_rank && ms < INT64_MAX / 2 ? ms : last_rank + 1;
+    *vector_add(heap, reader) = wanted;
+    reader->bytes += wanted.run->bytes;
+}
+
+static int compare_runs(const void *left, const void *right)
+{
+    const struct wanted_run *a = left, *b = right;
+    const struct object_ref *x = &a->run->index, *y = &b->run->index;
+
+    return COMPARE(a->rank, b->rank) ?: COMPARE(x->id.random, y->id.random) ?: COMPARE(x->at, y->at);
+}
+
+static int64_t run_at(const struct run *run)
+{
+    return (int64_t)run->index.at - run->bytes;
+}
+
+static int64_t run_end_at(const struct run *run)
+{
+    return (int64_t)run->index.at + run->index.len;
+}
+
+static bool follows_closely(const struct run *a, const struct run *b)
+{
+    return object_id_eq(&a->index.id, &b->index.id) && run_at(b) >= run_end_at(a) &&
+           run_at(b) - run_end_at(a) <= SKIPPED_BYTES_MAX;
+}
+
+static void plan_spans(struct spans *spans, struct heap *heap)
+{
+    const struct run_reader *reader = spans->reader;
+
+    if (reader->n > 1)
+        qsort(reader->v, (size_t)reader->n, sizeof(*reader->v), compare_runs);
+    for (int i = 0; i < reader->n; i++) {
+        if (i == 0 || !follows_closely(reader->v[i - 1].run, reader->v[i].run))
+            *vector_add(heap, spans) = (struct span){.v = &reader->v[i]};
+        spans->v[spans->n - 1].n++;
+    }
+}
+
+static size_t bytes_of_span(const void *spans, int i)
+{
+    enum { OVERHEAD_BYTES = 16 << 10 }; /* so that tiny spans, too, hold bounded memory */
+    const struct span *s = &((const struct spans *)spans)->v[i];
+
+    return (size_t)(run_end_at(s->v[s->n - 1].run) - run_at(s->v[0].run)) + OVERHEAD_BYTES;
+}
+
+/* ---- a span ---- */
+
+static bool is_wanted(const struct run_reader *reader, const struct span *s)
+{
+    for (int i = 0; i < s->n; i++)
+        if (!reader->is_given_up || !reader->is_given_up(s->v[i].owner))
+            return true;
+    return false;
+}
+
+static enum err read_together(struct bucket_call *c, const struct span *s)
+{
+    struct span_result *result = s->result;
+    struct run *runs = arena_alloc(&result->arena, (size_t)s->n * sizeof(*runs));
+    struct slice *batches = arena_alloc(&result->arena, (size_t)s->n * sizeof(*batches));
+
+    for (int i = 0; i < s->n; i++)
+        runs[i] = *s->v[i].run;
+    const enum err err = runs_read(c, runs, s->n, &result->bytes, batches);
+    for (int i = 0; i < s->n && !err; i++)
+        result->runs[i].batches = batches[i];
+    return err;
+}
+
+/* Damage costs only the runs that it touches. If the whole pack is lost, no run needs a request of its own. */
+static enum err read_one_by_one(struct bucket_call *c, const struct span *s)
+{
+    struct span_result *result = s->result;
+    const enum err pack_err = object_check_exists(c, &s->v[0].run->index.id);
+
+    bytes_drop(&result->bytes);
+    for (int i = 0; i < s->n; i++) {
+        struct slice batches;
+        const enum err err = pack_err ?: runs_read(c, s->v[i].run, 1, &result->bytes, &batches);
+
+        if (!err)
+            result->runs[i].batches = arena_copy(&result->arena, batches);
+        else if (object_is_lost(err))
+            result->runs[i] = (struct run_result){
+                .loss = err, .lacks_pack = pack_err != E_OK, .why = arena_str(&result->arena, SLICE(c->why))};
+        else
+            return err;
+    }
+    bytes_drop(&result->bytes);
+    return E_OK;
+}
+
+static enum err read_span(struct bucket_call *c, void *state, int i)
+{
+    const struct spans *spans = state;
+    struct span *s = &spans->v[i];
+
+    if (!is_wanted(spans->reader, s))
+        return E_OK;
+    s->result = heap_alloc(c->heap, sizeof(*s->result));
+    s->result->bytes.heap = c->heap;
+    arena_init(&s->result->arena, c->heap, SIZE_MAX);
+    s->result->runs = arena_alloc(&s->result->arena, (size_t)s->n * sizeof(*s->result->runs));
+    const enum err err = read_together(c, s);
+    return object_is_lost(err) ? read_one_by_one(c, s) : err;
+}
+
+static void drop_result(struct heap *heap, struct span *s)
+{
+    if (!s->result)
+        return;
+    arena_drop(&s->result->arena);
+    bytes_drop(&s->result->bytes);
+    heap_free(heap, s->result);
+    s->result = NULL;
+}
+
+static enum err take_span(struct bucket_call *c, void *state, int i)
+{
+    const struct spans *spans = state;
+    struct span *s = &spans->v[i];
+    enum err err = E_OK;
+
+    for (int k = 0; k < s->n && s->result && !err; k++)
+        err = spans->reader->take(spans->reader, &s->v[k], &s->result->runs[k]);
+    drop_result(c->heap, s);
+    return err;
+}
+
+enum err run_reader_read(struct run_reader *reader, struct bucket_call *c)
+{
+    struct spans spans = {.reader = reader};
+
+    plan_spans(&spans, c->heap);
+    const enum err err = bucket_run_jobs(c, &(struct bucket_jobs){.n = spans.n,
+                                                                  .at_once = BUCKET_JOBS_AT_ONCE_MAX,
+                                                                  .job = read_span,
+                                                                  .state = &spans,
+                                                                  .take = take_span,
+                                                                  .bytes_of = bytes_of_span});
+    for (int i = 0; i < spans.n; i++)
+        drop_result(c->heap, &spans.v[i]);
+    vector_drop(c->heap, &spans);
+    run_reader_drop(reader, c->heap);
+    return err;
+}
+
+void run_reader_drop(struct run_reader *reader, struct heap *heap)
+{
+    vector_drop(heap, reader);
+    reader->bytes = 0;
+}

@@ -52,6 +52,8 @@ void bucket_cancel(struct bucket *b);
 void bucket_close(struct bucket *b); /* NULL is fine */
 struct io *bucket_io(const struct bucket *b);
 const char *bucket_url(const struct bucket *b); /* with the folder */
+/* True if both are on servers, and their endpoints differ. */
+bool bucket_servers_differ(const struct bucket *a, const struct bucket *b);
 
 enum err bucket_put(struct bucket_call *c, const char *name, struct slice content);
 /* Replaces the content of `to`. It gets fewer than `len` bytes only at the object's end. */

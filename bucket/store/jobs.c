@@ -7,6 +7,7 @@
  *
  * A worker that stops waiting wakes the next one. That way a result doesn't wake all 64 of them. */
 #include "bucket/store/jobs.h"
+#include "base/check.h"
 #include <sys/param.h>
 
 struct schedule {
@@ -26,7 +27,7 @@ struct schedule {
 
 static size_t bytes_of(const struct schedule *s, int i)
 {
-    return s->jobs->take ? s->jobs->bytes_of(s->jobs->state, i) : 0;
+    return s->jobs->bytes_of ? s->jobs->bytes_of(s->jobs->state, i) : 0;
 }
 
 static void note_error(struct schedule *s, const struct bucket_call *c, enum err err)
@@ -113,6 +114,7 @@ enum err bucket_run_jobs(struct bucket_call *c, const struct bucket_jobs *jobs)
                          .has_result = io_condition_new(io),
                          .has_ended = heap_alloc(c->heap, (size_t)jobs->n * sizeof(bool))};
 
+    ASSERT(jobs->take || !jobs->bytes_of);
     s.pattern.run_at_once = NULL;
     s.pattern.canceled = c->canceled ?: &s.has_failed;
     if (c->run_at_once && jobs->n > 1)

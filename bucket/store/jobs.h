@@ -23,7 +23,7 @@ struct bucket_jobs {
     /* May be NULL. It uses up the result of each job, in their order, on the caller's thread and with the caller's call. Later jobs run
      * meanwhile. After an error, the caller frees the results that weren't taken. */
     bucket_job_fn take;
-    /* With take(): the memory that a job holds from its beginning until it is taken. It runs under io_lock(). */
+    /* Only with take(), and may be NULL: the memory that a job holds from its beginning until it is taken. It runs under io_lock(). */
     size_t (*bytes_of)(const void *state, int i);
 };
 /* Runs job(…, i) for each i from 0 to n - 1. */

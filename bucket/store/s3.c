@@ -123,6 +123,11 @@ static enum err s3_open(struct bucket_call *c, const struct config *settings, co
     return !err && authorities && *authorities ? read_authorities(c, authorities) : err;
 }
 
+bool bucket_servers_differ(const struct bucket *a, const struct bucket *b)
+{
+    return a->kind == &BUCKET_S3 && b->kind == &BUCKET_S3 && strcmp(a->s3->endpoint, b->s3->endpoint) != 0;
+}
+
 static void s3_close(struct bucket *b)
 {
     if (!b->s3)
@@ -312,7 +317,7 @@ static bool keeps_waiting(struct bucket_call *c, struct arena *a, const struct r
     return true;
 }
 
-static enum err send_request(struct bucket_call *c, struct request r)
+static enum err send_request(struct bucket_call *c, struct request *r)
 {
     struct bucket *b = c->bucket;
     const int64_t began = io_clock(b->io);
@@ -320,16 +325,20 @@ static enum err send_request(struct bucket_call *c, struct request r)
     struct arena a;
 
     arena_init(&a, c->heap, SIZE_MAX);
-    r.body = r.body ?: &unneeded;
-    const struct signed_request head = make_head(&a, b->s3, &r);
-    enum err err = attempt(c, &a, &r, head);
+    r->body = r->body ?: &unneeded;
+    const struct signed_request head = make_head(&a, b->s3, r);
+    enum err err = attempt(c, &a, r, head);
     if (err == E_ACCESS && credentials_expire(b->io, &b->s3->credentials))
-        err = attempt(c, &a, &r, head);
+        err = attempt(c, &a, r, head);
     for (int attempts = 1; err == E_IO && !c->never_repeats; attempts++) {
-        if (attempts >= ATTEMPTS && !keeps_waiting(c, &a, &r, began))
+        if (r->copy_from && !may_pass(r->status))
             break;
-        err = back_off(c, attempts - 1) ?: attempt(c, &a, &r, head);
+        if (attempts >= ATTEMPTS && !keeps_waiting(c, &a, r, began))
+            break;
+        err = back_off(c, attempts - 1) ?: attempt(c, &a, r, head);
     }
+    if (r->body == &unneeded)
+        r->body = NULL;
     bytes_drop(&unneeded);
     arena_drop(&a);
     return err && bucket_wait(c, 0) ? E_CANCELED : err;
@@ -339,27 +348,31 @@ static enum err send_request(struct bucket_call *c, struct request r)
 
 static enum err s3_put(struct bucket_call *c, const char *name, struct slice content)
 {
-    return send_request(c, (struct request){"PUT", name, .content = &content, .count = &c->bucket->puts});
+    return send_request(c, &(struct request){"PUT", name, .content = &content, .count = &c->bucket->puts});
 }
 
 static enum err s3_get(struct bucket_call *c, const char *name, int64_t at, size_t len, struct bytes *to)
 {
     return send_request(
-        c, (struct request){"GET", name, .range = {at, len}, .body = to, .count = &c->bucket->gets});
+        c, &(struct request){"GET", name, .range = {at, len}, .body = to, .count = &c->bucket->gets});
 }
 
 static enum err s3_remove(struct bucket_call *c, const char *name)
 {
-    return send_request(c, (struct request){"DELETE", name, .count = &c->bucket->removals});
+    return send_request(c, &(struct request){"DELETE", name, .count = &c->bucket->removals});
 }
 
-/* The server sends the status 200 before it has copied. Only the document tells whether it has succeeded. */
+/* The server sends the status 200 before it has copied. Only the document tells whether it has succeeded.
+ * A server that refuses may not let this key read the source, may keep its tenants apart, or may be unable to copy. */
 static enum err s3_copy(struct bucket_call *c, const struct bucket *from, const char *name)
 {
-    if (strcmp(from->s3->endpoint, c->bucket->s3->endpoint) != 0)
+    struct request r = {"PUT", name, .copy_from = from->s3, .root = "CopyObjectResult",
+                        .count = &c->bucket->puts};
+
+    if (bucket_servers_differ(from, c->bucket))
         return E_ACCESS;
-    return send_request(c, (struct request){"PUT", name, .copy_from = from->s3, .root = "CopyObjectResult",
-                                            .count = &c->bucket->puts});
+    const enum err err = send_request(c, &r);
+    return (err == E_IO || err == E_NOENT) && !may_pass(r.status) ? E_ACCESS : err;
 }
 
 /* ---- lists ---- */
@@ -432,7 +445,7 @@ static enum err list_page(struct listing *l, struct arena *a)
 
     r.query = arena_printf(a, "%s%slist-type=2&prefix=%s", continuation,
                            l->of_folders ? "delimiter=%2F&" : "", query_encode(a, l->prefix));
-    enum err err = send_request(c, r);
+    enum err err = send_request(c, &r);
     if (!err && !read_page(l, a, xml_root(bytes_slice(&body), r.root)))
         err = bucket_fail(c, E_IO, "the server's list is malformed");
     bytes_drop(&body);

@@ -2,6 +2,8 @@
 # broker/data/replica/restoring.h. Records may be empty. The response has the partitions in the same order.
 # All in-sync replicas have the records before NextOffset. Batches that don't continue the log are ignored.
 # A request without partitions gets TopicDefaults: this broker's topic_defaults_text().
+# With a Probe, which is a reference to an object (bucket/format/object.h), the broker only looks for that object in its own folder.
+# ProbeFailure says why it hasn't found the object.
 api RestoreRecords key=28690 versions=0 flexible=0+ listeners=broker
 
 request
@@ -11,6 +13,7 @@ request
         StartOffset  int64        0+
         EndOffset    int64        0+
         Records      records      0+
+    Probe            bytes        0+  tag=0
 
 response
     ErrorCode       int16        0+
@@ -19,3 +22,4 @@ response
         ErrorCode   int16        0+
         NextOffset  int64        0+
         IsComplete  bool         0+
+    ProbeFailure    string       0+  tag=0

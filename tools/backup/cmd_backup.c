@@ -1,7 +1,9 @@
 /* `weir backup`: lists, verifies and deletes restore points. It needs only the bucket. */
+#include "base/text/text.h"
 #include "base/text/units.h"
 #include "bucket/format/snapshot.h"
-#include "tools/backup/source.h"
+#include "bucket/store/jobs.h"
+#include "tools/backup/points.h"
 #include "tools/backup/verify.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
@@ -10,8 +12,10 @@
 const struct flag flags_backup[] = {
     ACTION("list", "list the restore points, the oldest first"),
     ACTION("verify", "read all that a point needs, and show what is missing or damaged"),
-    ACTION("delete", "give up a point before it expires"),
+    ACTION("delete", "give up a point before it expires, or an old lineage"),
     FLAG_POINT,
+    {"quick", 0, FLAG_BOOL, NULL, NULL, NULL, "verify only that all objects exist, and download no records"},
+    {"lineage", 0, FLAG_TEXT, "NUMBER", NULL, NULL, "delete all points of this lineage, which must not be the newest"},
     FLAGS_BUCKET,
     FLAG_DRY_RUN,
     FLAG_YES,
@@ -30,24 +34,64 @@ static void add_point_fields(struct tool *t, const struct object_id *id)
     row_str(&t->rows, "object", object_name(id, name));
 }
 
-static void list_points(struct backup_source *s)
-{
-    static const struct column columns[] = {
-        COLUMN("POINT", "{point}"), COLUMN("TIME", "{time}"), COLUMN("AGE", "{age}"), {0}};
-    static const struct layout layout = {.columns = columns, .empty = "There is no restore point.\n"};
-    struct tool *t = s->t;
-    struct point_ids points;
+/* ---- list ---- */
 
-    if (!backup_source_check(s, points_list(&s->call, &t->arena, &points)))
+struct summaries {
+    const struct object_id *points;
+    struct point_summary *v;
+};
+
+static enum err read_summary(struct bucket_call *c, void *state, int i)
+{
+    const struct summaries *s = state;
+
+    return point_read_summary(c, &s->points[i], &s->v[i]);
+}
+
+/* The points of release 0.3.0 have no summary. */
+static void add_point_row(struct tool *t, const struct object_id *id, uint32_t lineage,
+                          const struct point_summary *s)
+{
+    const int64_t age_s = (io_wall_ms(t->io) - id->stamp.ms) / 1000;
+    struct rows *r = &t->rows;
+
+    row_begin(r, NULL);
+    add_point_fields(t, id);
+    row_label(r, "age", "%s", age_s < 0 ? "in the future" : text_of_duration(&t->arena, age_s));
+    row_int(r, "lineage", lineage);
+    row_optional(r, "topics", s->is_known, s->n_topics);
+    row_optional(r, "bytes", s->is_known, backup_summary_bytes(s));
+    row_str(r, "state", !s->is_known ? NULL : s->is_partial ? "partial" : "complete");
+    if (s->is_known)
+        row_label(r, "bytes", "%s", text_of_bytes(&t->arena, backup_summary_bytes(s)));
+    row_end(r);
+}
+
+static void list_points(struct backup_source *s, const struct folder_points *points)
+{
+    const struct column columns[] = {COLUMN("POINT", "{point}"),
+                                     COLUMN("TIME", "{time}"),
+                                     COLUMN("AGE", "{age}"),
+                                     COLUMN("TOPICS", "{topics|-}"),
+                                     COLUMN("RECORDS", "{bytes|-}"),
+                                     COLUMN("STATE", "{state|-}"),
+                                     COLUMN("LINEAGE", "{lineage}", .hidden = points->lineages.n <= 1),
+                                     {0}};
+    const struct layout layout = {.columns = columns, .empty = "There is no restore point.\n"};
+    struct tool *t = s->t;
+    struct summaries all = {points->all.v, arena_alloc(&t->arena, (size_t)points->all.n * sizeof(*all.v))};
+    const struct bucket_jobs jobs = {
+        .n = points->all.n, .at_once = BUCKET_JOBS_AT_ONCE_MAX, .job = read_summary, .state = &all};
+    const struct point_summary *summary = all.v;
+
+    if (!backup_source_check(s, bucket_run_jobs(&s->call, &jobs)))
         return;
     rows_begin(&t->rows, NULL, &layout);
-    for (int i = 0; i < points.n; i++) {
-        const int64_t age_s = (io_wall_ms(t->io) - points.v[i].stamp.ms) / 1000;
+    for (int i = points->lineages.n - 1; i >= 0; i--) {
+        const struct lineage *l = &points->lineages.v[i];
 
-        row_begin(&t->rows, NULL);
-        add_point_fields(t, &points.v[i]);
-        row_label(&t->rows, "age", "%s", age_s < 0 ? "in the future" : text_of_duration(&t->arena, age_s));
-        row_end(&t->rows);
+        for (int k = 0; k < l->points.n; k++)
+            add_point_row(t, &l->points.v[k], l->number, summary++);
     }
     rows_end(&t->rows);
 }
@@ -58,7 +102,8 @@ struct verifier {
     struct verification verification;
     struct tool *t;
     struct image *image; /* NULL: it is lost */
-    int64_t losses, next_progress;
+    bool has_losses, has_kind[LOSS_KINDS];
+    int64_t next_progress;
     bool shows_progress;
 };
 
@@ -69,13 +114,13 @@ static void end_progress(struct verifier *x)
     x->shows_progress = false;
 }
 
-static void print_loss(struct verification *v, const struct point_partition *p, int64_t first, int64_t end,
-                       const char *why)
+static void print_loss(struct verification *v, struct loss loss)
 {
+    const struct point_partition *p = loss.partition;
     struct verifier *x = container_of(v, struct verifier, verification);
     struct rows *r = &x->t->rows;
 
-    x->losses++;
+    x->has_losses = x->has_kind[loss.kind] = true;
     end_progress(x);
     row_begin(r, NULL);
     if (p) {
@@ -85,13 +130,14 @@ static void print_loss(struct verification *v, const struct point_partition *p, 
         uuid_text(p->topic, id);
         row_text(r, "topic", topic ? topic->name : SLICE(id));
         row_int(r, "partition", p->index);
-        row_int(r, "firstOffset", first);
-        row_int(r, "lastOffset", end - 1);
+        row_int(r, "firstOffset", loss.first);
+        row_int(r, "lastOffset", loss.end - 1);
         row_print(r, "{topic}-{partition} lacks offsets {firstOffset} to {lastOffset}: ");
     }
-    row_str(r, "why", why);
+    row_str(r, "why", loss.why);
     row_print(r, "{why}\n");
     row_end(r);
+    tool_flush_if_full(x->t);
 }
 
 static void show_progress(struct verification *v)
@@ -113,9 +159,11 @@ static enum err find_losses(struct verifier *x, const struct restore_point *poin
     free_list_init(&fl, x->t->heap);
     enum err err = bucket_snapshot_read(v->call, &point->snapshot, &fl, &x->image);
     if (object_is_lost(err))
-        print_loss(v, NULL, 0, 0, arena_printf(&x->t->arena, "the metadata is lost: %s", v->call->why));
+        print_loss(
+            v, (struct loss){.kind = err == E_NOENT ? LOSS_MISSING : LOSS_DAMAGED,
+                             .why = arena_printf(&x->t->arena, "the metadata is lost: %s", v->call->why)});
     if (!err || object_is_lost(err))
-        err = verify_point(v, point);
+        err = flag_given(&x->t->flags, "quick") ? verify_objects_exist(v, point) : verify_records(v, point);
     end_progress(x);
     if (x->image)
         image_unref(x->image, &fl);
@@ -123,56 +171,105 @@ static enum err find_losses(struct verifier *x, const struct restore_point *poin
     return err;
 }
 
-static void verify(struct backup_source *s)
+/* Says what isn't obvious about the choice of the point. */
+static void add_choice(struct tool *t, const struct folder_points *points, const struct restore_point *point)
+{
+    const uint32_t newest = points->all.n > 0 ? point_number(&points->all.v[points->all.n - 1]) : 0;
+    struct rows *r = &t->rows;
+
+    row_int(r, "lineage", point->lineage);
+    row_int(r, "newestPoint", newest);
+    row_text(r, "partial", point_is_partial(point) ? point->partial_why : SLICE_NULL);
+    if (points->lineages.n > 1)
+        row_print(r, "The folder has several lineages, which `weir backup list` shows. Point {point} is of "
+                     "lineage {lineage}.\n");
+    if (point_is_partial(point))
+        row_print(r, "Point {point} is partial: {partial}.\n");
+    else if (!flag_given(&t->flags, "point") && newest > point_number(&point->id))
+        row_print(
+            r,
+            "Point {point} is the newest complete one. The later ones, up to {newestPoint}, are partial.\n");
+}
+
+static void advise(const struct verifier *x, const struct object_id *id)
+{
+    static const char *const REMEDIES[LOSS_KINDS] = {
+        [LOSS_MISSING] = "A running cluster notices lost objects by itself, and uploads again what its "
+                         "brokers still have.",
+        [LOSS_DAMAGED] = "The cluster doesn't notice damage inside an object, and later points share it: "
+                         "raise backup.generation, to upload the records again.",
+        [LOSS_DAMAGED_TIERED] = "Damage among tiered records also reaches consumers, once the brokers have "
+                                "deleted their copies."};
+    const char *remedies = "";
+
+    for (int kind = 0; kind < LOSS_KINDS; kind++)
+        if (x->has_kind[kind])
+            remedies = arena_printf(&x->t->arena, "%s %s", remedies, REMEDIES[kind]);
+    tool_fail(x->t,
+              "restore point %u is damaged; put these objects back if the bucket keeps versions, or try "
+              "another point.%s",
+              point_number(id), remedies);
+}
+
+static void verify(struct backup_source *s, const struct folder_points *points)
 {
     struct tool *t = s->t;
     struct verifier x = {
         .verification = {.call = &s->call, .on_loss = print_loss, .on_progress = show_progress},
         .t = t,
         .next_progress = io_clock(t->io) + NS_PER_S};
+    const bool is_quick = flag_given(&t->flags, "quick");
     struct rows *r = &t->rows;
     struct restore_point point;
     struct object_id id;
 
-    if (!backup_source_find_point(s, &id) ||
-        !backup_source_check(s, point_read(&s->call, &id, &t->arena, &point)))
+    if (!backup_find_point(s, points, &id) ||
+        !backup_source_check(s, point_read(&s->call, &id, &t->arena, &point)
+                                    ?: point_read_receipt(&s->call, &t->arena, &point)))
         return;
     row_begin(r, NULL);
     add_point_fields(t, &id);
+    add_choice(t, points, &point);
     rows_begin(r, "losses", NULL);
     const enum err err = find_losses(&x, &point);
     rows_end(r);
-    row_bool(r, "intact", !err && !x.losses);
+    row_bool(r, "intact", !err && !x.has_losses);
     row_int(r, "partitions", point.partitions.n);
-    row_int(r, "bytes", x.verification.bytes);
+    row_optional(r, "bytes", !is_quick, x.verification.bytes);
     row_label(r, "bytes", "%s", text_of_bytes(&t->arena, x.verification.bytes));
-    if (!err && !x.losses)
-        row_print(r,
-                  "Restore point {point} of {time} is intact. Partitions: {partitions}. Records: {bytes}.\n");
+    if (!err && !x.has_losses)
+        row_print(
+            r,
+            is_quick
+                ? "Restore point {point} of {time} has all its objects. Partitions: {partitions}. The "
+                  "records weren't read.\n"
+                : "Restore point {point} of {time} is intact. Partitions: {partitions}. Records: {bytes}.\n");
     row_end(r);
-    if (backup_source_check(s, err) && x.losses)
-        tool_fail(t,
-                  "restore point %u is damaged; put these objects back if the bucket keeps versions, or try "
-                  "an older point. Later points share objects with it: if the cluster runs, raise "
-                  "backup.generation to upload its records again",
-                  point_number(&id));
+    if (backup_source_check(s, err) && x.has_losses)
+        advise(&x, &id);
 }
 
 /* ---- delete ---- */
 
-static void delete_point(struct backup_source *s)
+static enum err remove_point(struct bucket_call *c, void *points, int i)
+{
+    char name[BUCKET_NAME_MAX];
+
+    return bucket_remove(c, object_name((const struct object_id *)points + i, name));
+}
+
+static void delete_point(struct backup_source *s, const struct folder_points *points)
 {
     struct tool *t = s->t;
-    char name[BUCKET_NAME_MAX];
     struct object_id id;
 
-    if (!backup_source_find_point(s, &id) ||
+    if (!backup_find_point(s, points, &id) ||
         !screen_confirm(t, CONFIRM_REQUIRED,
                         "Restore point %u of %s will be deleted from %s. What only it needs is removed after "
                         "the grace period.",
                         point_number(&id), backup_time_text(&t->arena, id.stamp.ms),
                         bucket_url(s->call.bucket)) ||
-        !backup_source_check(s, bucket_remove(&s->call, object_name(&id, name))))
+        !backup_source_check(s, remove_point(&s->call, &id, 0)))
         return;
     row_begin(&t->rows, NULL);
     add_point_fields(t, &id);
@@ -180,24 +277,79 @@ static void delete_point(struct backup_source *s)
     row_end(&t->rows);
 }
 
+static const struct lineage *find_old_lineage(struct backup_source *s, const struct folder_points *points)
+{
+    const char *text = flag_text(&s->t->flags, "lineage");
+    int64_t number = -1;
+
+    (void)slice_int(SLICE(text), 0, UINT32_MAX, &number);
+    if (points->lineages.n > 0 && points->lineages.v[0].number == number) {
+        tool_fail(
+            s->t,
+            "lineage %s is the newest one, so it is the cluster's backup; its points expire by themselves",
+            text);
+        return NULL;
+    }
+    for (int i = 1; i < points->lineages.n; i++)
+        if (points->lineages.v[i].number == number)
+            return &points->lineages.v[i];
+    tool_fail(s->t, "%s has no lineage %s; `weir backup list` shows them", bucket_url(s->call.bucket), text);
+    return NULL;
+}
+
+static void delete_lineage(struct backup_source *s, const struct folder_points *points)
+{
+    struct tool *t = s->t;
+    const struct lineage *l = find_old_lineage(s, points);
+
+    if (!l)
+        return;
+    const struct object_id *first = &l->points.v[0], *last = &l->points.v[l->points.n - 1];
+    if (!screen_confirm(t, CONFIRM_REQUIRED,
+                        "The restore points %u to %u, from %s to %s, will be deleted from %s. What only they "
+                        "need is removed after the grace period.",
+                        point_number(first), point_number(last), backup_time_text(&t->arena, first->stamp.ms),
+                        backup_time_text(&t->arena, last->stamp.ms), bucket_url(s->call.bucket)) ||
+        !backup_source_check(s, bucket_for_each(&s->call, l->points.n, remove_point, l->points.v)))
+        return;
+    row_begin(&t->rows, NULL);
+    row_int(&t->rows, "lineage", l->number);
+    row_int(&t->rows, "points", l->points.n);
+    row_print(&t->rows, "Lineage {lineage} is deleted. Points: {points}.\n");
+    row_end(&t->rows);
+}
+
+static void delete_points(struct backup_source *s, const struct folder_points *points)
+{
+    if (flag_given(&s->t->flags, "lineage"))
+        delete_lineage(s, points);
+    else
+        delete_point(s, points);
+}
+
 void cmd_backup(struct tool *t)
 {
     const char *word = tool_first_argument(t);
-    void (*action)(struct backup_source *) = strcmp(word, "list") == 0     ? list_points
-                                             : strcmp(word, "verify") == 0 ? verify
-                                             : strcmp(word, "delete") == 0 ? delete_point
-                                                                           : NULL;
+    void (*action)(struct backup_source *, const struct folder_points *) =
+        strcmp(word, "list") == 0     ? list_points
+        : strcmp(word, "verify") == 0 ? verify
+        : strcmp(word, "delete") == 0 ? delete_points
+                                      : NULL;
     struct backup_source source;
+    struct folder_points points;
 
     if (!action)
         tool_usage(t, "backup needs one of list, verify and delete");
-    else if (action == delete_point && !flag_given(&t->flags, "point"))
-        tool_usage(t, "delete needs the point: --point NUMBER");
+    else if (action == delete_points && flag_given(&t->flags, "point") == flag_given(&t->flags, "lineage"))
+        tool_usage(t, "delete needs either --point NUMBER or --lineage NUMBER");
+    else if (action != delete_points && flag_given(&t->flags, "lineage"))
+        tool_usage(t, "only delete takes --lineage; choose a point of a lineage with --point");
     if (!action || t->ended)
         return;
     t->world->interruptible(t->world->arg);
     if (!backup_source_open(t, &source))
         return;
-    action(&source);
+    if (backup_list_points(&source, &points))
+        action(&source, &points);
     backup_source_close(&source);
 }

@@ -1,10 +1,10 @@
 /* `weir restore`: chooses the point, shows the plan and the progress, and gives bucket/restore its requests and threads. */
 #include "base/text/text.h"
 #include "base/text/units.h"
-#include "bucket/format/snapshot.h"
 #include "bucket/restore/restore.h"
 #include "metadata/topic_name.h"
-#include "tools/backup/source.h"
+#include "tools/backup/points.h"
+#include "tools/backup/target.h"
 #include "tools/backup/threads.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
@@ -23,6 +23,7 @@ const struct flag flags_restore[] = {
     {"skip-groups", 0, FLAG_BOOL, NULL, NULL, NULL, "leave out the groups' offsets"},
     FLAG_POINT,
     FLAGS_BUCKET,
+    FLAGS_TARGET,
     FLAG_DRY_RUN,
     FLAG_YES,
     FLAGS_CLIENT,
@@ -33,7 +34,8 @@ struct restore_command {
     struct tool *t;
     struct restore *restore;
     struct backup_source source;
-    struct config *target_settings;
+    struct folder_points points; /* of the source */
+    struct backup_target target;
     struct object_id point;
     const char *step; /* that is shown */
     int64_t logged_at;
@@ -46,15 +48,16 @@ static void send_calls(void *arg, struct client_call *calls, int n)
     session_call_all(((struct restore_command *)arg)->t, calls, n);
 }
 
-/* With the source's server and credentials. */
+/* Only a plan with tiered records has looked for the folder. */
 static struct bucket *open_target_folder(void *arg, const char *url, const char *cluster_id,
                                          char why[BUCKET_WHY_MAX])
 {
     struct restore_command *c = arg;
 
-    c->target_settings = backup_load_settings(c->t, url);
-    snprintf(why, BUCKET_WHY_MAX, "The cluster's bucket.url is invalid.");
-    return c->target_settings ? backup_open_folder(c->t, c->target_settings, cluster_id, why) : NULL;
+    snprintf(why, BUCKET_WHY_MAX, "The cluster's bucket can't be used.");
+    if (!c->target.settings && !backup_target_find(&c->source, cluster_id, &c->target))
+        return NULL;
+    return backup_open_folder(c->t, c->target.settings, cluster_id, why);
 }
 
 static void show_progress(void *arg, const struct restore_progress *p)
@@ -101,91 +104,17 @@ static bool open_source(struct restore_command *c, const struct restore_begun *b
         flag_set_default(&t->flags, "bucket", begun->bucket_url);
     if (begun->source_id || (!is_whole && begun->bucket_url[0]))
         flag_set_default(&t->flags, "cluster-id", begun->source_id ? begun->source_id : begun->target_id);
-    if (!backup_source_open_except(t, begun->target_id, &c->source))
+    if (!backup_source_open_except(t, begun->target_id, &c->source) ||
+        !backup_list_points(&c->source, &c->points))
         return false;
-    if (is_whole && !flag_text(&t->flags, "cluster-id") &&
+    if (is_whole && !flag_text(&t->flags, "cluster-id") && c->points.lineages.n <= 1 &&
         strcmp(c->source.cluster_id, begun->target_id) == 0)
-        tool_fail(t, "the bucket has only this cluster's own points; name another one with --bucket, or a "
-                     "deleted topic with --topic");
+        tool_fail(t,
+                  "the bucket has only this cluster's own points; name another one with --bucket, or a "
+                  "deleted topic with --topic. If the cluster has just begun anew with the id of a lost one, "
+                  "add --cluster-id=%s",
+                  begun->target_id);
     return !t->ended;
-}
-
-/* *out is zero if the point lacks the topic, and after an error. */
-static enum err read_topic_id(struct bucket_call *call, const struct object_id *id, const char *name,
-                              struct uuid *out)
-{
-    struct restore_point point;
-    struct free_list free_list;
-    struct image *image;
-    struct arena a;
-
-    *out = (struct uuid){0};
-    arena_init(&a, call->heap, SIZE_MAX);
-    free_list_init(&free_list, call->heap);
-    enum err err = point_read(call, id, &a, &point);
-    if (!err && !(err = bucket_snapshot_read(call, &point.snapshot, &free_list, &image))) {
-        const struct image_topic *topic = image_topic_by_name(image, SLICE(name));
-
-        if (topic && point_find_partition(&point, topic->id, 0))
-            *out = topic->id;
-        image_unref(image, &free_list);
-    }
-    free_list_drain(&free_list);
-    arena_drop(&a);
-    return err;
-}
-
-/* Returns the last point of an earlier topic with this name, or -1. It only takes samples, because a week has 10,000 points. */
-static int find_namesake(struct bucket_call *call, const struct object_id *points, int newest,
-                         const char *name, struct uuid newest_id)
-{
-    struct uuid older = {0}, id;
-    int low = newest, high = newest;
-
-    for (int back = 1; uuid_is_zero(older) || uuid_eq(older, newest_id); back *= 2) {
-        if (low == 0)
-            return -1;
-        low = newest > back ? newest - back : 0;
-        (void)read_topic_id(call, &points[low], name, &older);
-    }
-    while (high - low > 1) {
-        const int middle = low + (high - low) / 2;
-
-        (void)read_topic_id(call, &points[middle], name, &id);
-        *(uuid_eq(id, older) ? &low : &high) = middle;
-    }
-    return low;
-}
-
-/* A running producer may have created the deleted topic again. Only the operator knows which of the two is meant. */
-static bool find_point_with_topic(struct restore_command *c, const char *name)
-{
-    struct bucket_call *call = &c->source.call;
-    struct point_ids points = {0};
-    enum err err = points_list(call, &c->t->arena, &points);
-    struct uuid id = {0};
-    int at = points.n;
-
-    while (at > 0 && uuid_is_zero(id) && !err) {
-        c->point = points.v[--at];
-        screen_progress(c->t, "Looking for %s in point %u", name, point_number(&c->point));
-        err = read_topic_id(call, &c->point, name, &id);
-    }
-    screen_progress_end(c->t);
-    if (object_is_lost(err))
-        err = bucket_fail(call, err, "%s; try an older point with --point", call->why);
-    if (!backup_source_check(&c->source, err))
-        return false;
-    if (uuid_is_zero(id))
-        tool_fail(c->t, "no restore point in %s has the topic %s; --cluster-id names another cluster",
-                  bucket_url(call->bucket), name);
-    else if ((at = find_namesake(call, points.v, at, name, id)) >= 0)
-        tool_fail(c->t,
-                  "%s was deleted and created again. --point %u has the topic that existed until %s, and "
-                  "--point %u the newest one",
-                  name, point_number(&points.v[at]), backup_time_text(&c->t->arena, points.v[at].stamp.ms),
-                  point_number(&c->point));
-    return !c->t->ended;
 }
 
 /* A time such as 15m would mean another point at each attempt, so only a number can contradict the point that has begun. */
@@ -198,8 +127,7 @@ static bool find_point(struct restore_command *c, const struct restore_begun *be
     if (begun->source_id && strcmp(begun->source_id, c->source.cluster_id) == 0 &&
         !(given && slice_int(SLICE(given), 0, UINT32_MAX, &number) && number != point_number(&c->point)))
         return true;
-    return topic && !given ? find_point_with_topic(c, topic)
-                           : backup_source_find_point(&c->source, &c->point);
+    return backup_find_point_to_restore(&c->source, &c->points, topic, &c->point);
 }
 
 /* ---- output ---- */
@@ -291,8 +219,10 @@ static void plan_and_run(struct restore_command *c, const struct restore_begun *
     }
     print_plan(c, plan);
     const int notes_shown = plan->notes.n;
-    if (!screen_confirm(t, CONFIRM_REQUIRED, "This restores it into the cluster %s.", begun->target_id) ||
-        !check_restore(c, restore_run(c->restore)))
+    const bool copies_tiers = plan->tiered_bytes > 0;
+    if ((copies_tiers && !backup_target_find(&c->source, begun->target_id, &c->target)) ||
+        !screen_confirm(t, CONFIRM_REQUIRED, "This restores it into the cluster %s.", begun->target_id) ||
+        (copies_tiers && !backup_target_probe(&c->target)) || !check_restore(c, restore_run(c->restore)))
         return;
     row_begin(&t->rows, NULL);
     row_bool(&t->rows, "restored", true);
@@ -336,6 +266,5 @@ void cmd_restore(struct tool *t)
     }
     restore_drop(c.restore);
     backup_source_close(&c.source);
-    if (c.target_settings)
-        config_drop(c.target_settings);
+    backup_target_drop(&c.target);
 }

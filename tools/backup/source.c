@@ -2,8 +2,8 @@
 #include "tools/backup/source.h"
 #include "base/text/properties.h"
 #include "base/text/text.h"
+#include "tools/backup/points.h"
 #include "tools/backup/threads.h"
-#include "tools/cli/moment.h"
 #include "tools/cli/screen.h"
 #include "tools/metadata/point.h"
 #include "tools/node/storage.h"
@@ -30,26 +30,40 @@ static bool concerns_bucket(struct slice name)
 }
 
 /* The file's other settings are left out: they may name machines and files that have burnt down. */
-struct config *backup_load_settings(struct tool *t, const char *url)
+bool backup_add_settings(struct tool *t, const char *path, const char *flag, struct backup_settings *to)
 {
-    const struct flag_value *given = flag_list(&t->flags, "set");
-    const char *path = flag_text(&t->flags, "config");
-    VECTOR(const char *) sets = {0};
+    const struct flag_value *given = flag_list(&t->flags, flag);
     struct properties file = {0};
 
-    if (!path && access(PACKAGED_SETTINGS, url || given->n ? R_OK : F_OK) == 0)
-        path = PACKAGED_SETTINGS;
     if (path && !tool_read_properties(t, path, &file))
-        return NULL;
+        return false;
     for (int i = 0; i < file.n; i++)
         if (concerns_bucket(SLICE(file.v[i].name)))
-            *vector_add(&t->arena, &sets) = arena_printf(&t->arena, "%s=%s", file.v[i].name, file.v[i].value);
+            *vector_add(&t->arena, to) = arena_printf(&t->arena, "%s=%s", file.v[i].name, file.v[i].value);
     for (int i = 0; i < given->n; i++)
-        *vector_add(&t->arena, &sets) = given->list[i];
+        *vector_add(&t->arena, to) = given->list[i];
+    return true;
+}
+
+bool backup_add_source_settings(struct tool *t, struct backup_settings *to)
+{
+    const char *path = flag_text(&t->flags, "config"), *url = flag_text(&t->flags, "bucket");
+
+    if (!path && access(PACKAGED_SETTINGS, url || flag_list(&t->flags, "set")->n ? R_OK : F_OK) == 0)
+        path = PACKAGED_SETTINGS;
+    if (!backup_add_settings(t, path, "set", to))
+        return false;
     if (url)
-        *vector_add(&t->arena, &sets) = arena_printf(&t->arena, "bucket.url=%s", url);
+        *vector_add(&t->arena, to) = arena_printf(&t->arena, "bucket.url=%s", url);
+    return true;
+}
+
+struct config *backup_load_settings(struct tool *t, const struct backup_settings *settings)
+{
     /* With `data`, the presets of a single node make the settings complete. */
-    const struct node_source node = {.sets = sets.v, .n_sets = sets.n, .data = ".", .port = NODE_PORT};
+    const struct node_source node = {
+        .sets = settings->v, .n_sets = settings->n, .data = ".", .port = NODE_PORT};
+
     return storage_load_node_config(t, &node, &(struct node_presets){0});
 }
 
@@ -121,15 +135,16 @@ static void ask_for_cluster(struct backup_source *s, const struct folders *f)
     tool_usage(s->t, "the bucket has several clusters; choose one:%s", lines);
 }
 
-/* Leaves out the target of a restore, and clusters without a point. The last one stays, so that the error can name it. */
+/* Leaves out clusters without a point, and the target of a restore unless an earlier cluster had its id. The last one stays, so that the
+ * error can name it. */
 static bool keep_restorable(struct backup_source *s, struct folders *f, const char *target)
 {
-    struct point_ids points;
+    struct folder_points points;
 
     for (int i = f->n - 1; i >= 0 && f->n > 1; i--) {
-        if (!open_folder(s, f->v[i]) || !backup_source_check(s, points_list(&s->call, f->arena, &points)))
+        if (!open_folder(s, f->v[i]) || !backup_list_points(s, &points))
             return false;
-        if (points.n == 0 || strcmp(f->v[i], target) == 0)
+        if (points.lineages.n == 0 || (points.lineages.n == 1 && strcmp(f->v[i], target) == 0))
             vector_remove(f, i, 1);
     }
     return true;
@@ -156,11 +171,12 @@ static bool find_cluster(struct backup_source *s, const char *unlikely)
 
 bool backup_source_open_except(struct tool *t, const char *unlikely, struct backup_source *out)
 {
+    struct backup_settings settings = {0};
+
     *out = (struct backup_source){.t = t,
-                                  .settings = backup_load_settings(t, flag_text(&t->flags, "bucket")),
                                   .cluster_id = flag_text(&t->flags, "cluster-id"),
                                   .call = {.heap = t->heap, .run_at_once = threads_run_at_once}};
-    if (!out->settings)
+    if (!backup_add_source_settings(t, &settings) || !(out->settings = backup_load_settings(t, &settings)))
         return false;
     if (config_is_null(out->settings, C_bucket_url))
         tool_usage(t, "name the bucket by --bucket URL, or by --config with a file that has bucket.url");
@@ -176,34 +192,4 @@ void backup_source_close(struct backup_source *s)
     if (s->settings)
         config_drop(s->settings);
     s->settings = NULL;
-}
-
-bool backup_source_find_point(struct backup_source *s, struct object_id *out)
-{
-    struct tool *t = s->t;
-    const char *text = flag_text(&t->flags, "point");
-    int64_t number = -1, latest_ms = INT64_MAX;
-    struct point_ids points;
-
-    if (text && object_name_parse(text, out) && out->kind == OBJECT_POINT)
-        return true;
-    if (text && !slice_int(SLICE(text), 0, UINT32_MAX, &number) &&
-        !moment_parse(text, io_wall_ms(t->io), &latest_ms)) {
-        tool_usage(t, "--point takes a number from `weir backup list`, or a time: " MOMENT_EXAMPLES);
-        return false;
-    }
-    if (!backup_source_check(s, points_list(&s->call, &t->arena, &points)))
-        return false;
-    for (int i = points.n - 1; i >= 0; i--) {
-        *out = points.v[i];
-        if (number >= 0 ? point_number(out) == number : out->stamp.ms <= latest_ms)
-            return true;
-    }
-    if (points.n == 0)
-        tool_fail(t, "%s has no restore point", bucket_url(s->call.bucket));
-    else
-        tool_fail(t,
-                  "no restore point fits --point %s; the oldest is %u, of %s. `weir backup list` shows all",
-                  text, point_number(out), backup_time_text(&t->arena, out->stamp.ms));
-    return false;
 }

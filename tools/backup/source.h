@@ -1,4 +1,4 @@
-/* Finds a bucket, a cluster's folder in it, and a restore point, by the flags that all commands for a bucket share. No node has to run.
+/* Finds a bucket and a cluster's folder in it, by the flags that all commands for a bucket share. No node has to run.
  *
  * Loop:   the main thread.
  * Errors: a function that returns false has reported one. */
@@ -16,11 +16,17 @@
     {"cluster-id", 0, FLAG_TEXT, "ID", NULL, NULL, "the cluster that has written the objects, if the bucket has several"}
 #define FLAG_POINT                                                                                             \
     {"point", 0, FLAG_TEXT, "NUMBER|TIME", NULL, NULL,                                                         \
-     "a restore point, or the last one before a time such as 2027-01-01T10:15Z or 15m (ago); by default the newest"}
+     "a restore point, or the last complete one before a time such as 2027-01-01T10:15Z or 15m (ago); by default the newest complete one"}
 /* clang-format on */
 
-/* The settings that the flags give, with this bucket.url unless it is NULL. */
-struct config *backup_load_settings(struct tool *t, const char *url);
+/* Lines such as "bucket.region=eu-west-1". A later one overrides an earlier one. */
+struct backup_settings {
+    VECTOR(const char *);
+};
+/* Adds the settings for a bucket from a file, unless `path` is NULL, and then the values of a flag such as --set. */
+bool backup_add_settings(struct tool *t, const char *path, const char *flag, struct backup_settings *to);
+bool backup_add_source_settings(struct tool *t, struct backup_settings *to); /* those of FLAGS_BUCKET */
+struct config *backup_load_settings(struct tool *t, const struct backup_settings *settings);
 /* As bucket_open(), but requests wait for minutes while the server is overloaded or restarts, and the command says so. */
 struct bucket *backup_open_folder(struct tool *t, const struct config *settings, const char *folder,
                                   char why[BUCKET_WHY_MAX]);
@@ -42,5 +48,4 @@ void backup_source_close(struct backup_source *s);
 /* The result of a function that got s->call. */
 bool backup_source_check(struct backup_source *s, enum err err);
 
-bool backup_source_find_point(struct backup_source *s, struct object_id *out);
 const char *backup_time_text(struct arena *a, int64_t ms); /* as --point takes it */

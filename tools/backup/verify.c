@@ -1,192 +1,275 @@
-/* Each pack is read with one request. Only after a fault it is read again block by block, to find the offsets. */
+/* The records come through the reader that a restore uses. Only a damaged run is read again block by block, to find the offsets. */
 #include "tools/backup/verify.h"
-#include <stdlib.h>
+#include "bucket/audit/audit.h"
+#include "bucket/restore/run_reader.h"
+#include "bucket/store/jobs.h"
 #include <sys/param.h>
 
-/* The offsets of a partition that one source has to supply. */
+enum {
+    GROUP_RUNS =
+        256 << 10, /* are listed in memory at a time, in about 50 MB; a single partition may have more */
+    CATALOG_BYTES = 1 << 20, /* a guess at the memory of one partition's tiered runs */
+};
+
+/* The offsets of a partition that its runs, or its catalog, have to supply. */
 struct need {
     const struct point_partition *partition;
     int64_t first, end;
+    bool is_tiered;
 };
 
-struct needed_run {
-    struct run run;
-    struct need need;
+struct verifier {
+    struct verification *v;
+    const struct restore_point *point;
+    struct run_reader reader;  /* the owners of its runs are needs */
+    struct arena group;        /* the runs and needs of the reader */
+    struct tiered_runs *tiers; /* beside point->partitions */
 };
 
-static void report_loss(struct verification *v, struct need need, int64_t first, int64_t end, const char *why)
+static void report_loss(struct verification *v, const struct need *need, int64_t first, int64_t end,
+                        enum loss_kind kind, const char *why)
 {
-    if (MAX(first, need.first) < MIN(end, need.end))
-        v->on_loss(v, need.partition, MAX(first, need.first), MIN(end, need.end), why);
+    const struct loss loss = {need->partition, MAX(first, need->first), MIN(end, need->end), kind, why};
+
+    if (loss.first < loss.end)
+        v->on_loss(v, loss);
 }
 
-/* Reports the result of reading these offsets. Returns only an error that ends the verification. */
-static enum err judge_read(struct verification *v, struct need need, int64_t first, int64_t end, enum err err)
+/* ---- reading runs ---- */
+
+/* Reports the result of reading these offsets of a pack that exists. Returns only an error that ends the verification. */
+static enum err judge_read(struct verification *v, const struct need *need, int64_t first, int64_t end,
+                           enum err err)
 {
     if (!object_is_lost(err))
         return err;
-    report_loss(v, need, first, end, v->call->why);
+    report_loss(v, need, first, end, need->is_tiered ? LOSS_DAMAGED_TIERED : LOSS_DAMAGED, v->call->why);
     return E_OK;
 }
 
-static enum err verify_blocks(struct verification *v, const struct needed_run *r, struct arena *a,
-                              struct bytes *buffer)
-{
-    struct run_index index;
-    enum err err =
-        judge_read(v, r->need, r->run.first, r->run.end, run_read_index(v->call, &r->run, a, &index));
-
-    for (int i = 0; i < index.blocks.n && !err; i++) {
-        const struct run_block *b = &index.blocks.v[i];
-        const enum err result = run_read_blocks(v->call, b, 1, buffer);
-
-        v->bytes += result ? 0 : b->ref.len;
-        /* A restore reads whole runs, so it also fails at a block that it doesn't need. */
-        const bool is_needed = b->end > r->need.first && b->first < r->need.end;
-        err = judge_read(v, r->need, is_needed ? b->first : r->run.first, is_needed ? b->end : r->run.end,
-                         result);
-    }
-    return err;
-}
-
-static enum err verify_pack(struct verification *v, const struct needed_run *needed, int n)
+static enum err verify_blocks(struct verification *v, const struct need *need, const struct run *run)
 {
     struct bytes buffer = {.heap = v->call->heap};
-    struct runs runs = {0};
+    struct run_index index;
     struct arena a;
 
     arena_init(&a, v->call->heap, SIZE_MAX);
-    for (int i = 0; i < n; i++)
-        *vector_add(&a, &runs) = needed[i].run;
-    const enum err result =
-        runs_read(v->call, runs.v, n, &buffer, arena_alloc(&a, (size_t)n * sizeof(struct slice)));
-    enum err err = object_is_lost(result) ? E_OK : result;
-    for (int i = 0; i < n && !err; i++) {
-        if (result)
-            err = verify_blocks(v, &needed[i], &a, &buffer);
-        else
-            v->bytes += runs.v[i].bytes;
+    enum err err = judge_read(v, need, run->first, run->end, run_read_index(v->call, run, &a, &index));
+    for (int i = 0; i < index.blocks.n && !err; i++) {
+        const struct run_block *b = &index.blocks.v[i];
+        const enum err result = run_read_blocks(v->call, b, 1, &buffer);
+
+        v->bytes += result ? 0 : b->ref.len;
+        /* A restore reads whole runs, so it also fails at a block that it doesn't need. */
+        const bool is_needed = b->end > need->first && b->first < need->end;
+        err = judge_read(v, need, is_needed ? b->first : run->first, is_needed ? b->end : run->end, result);
     }
     arena_drop(&a);
     bytes_drop(&buffer);
+    return err;
+}
+
+static enum err judge_run(struct run_reader *reader, const struct wanted_run *wanted,
+                          const struct run_result *result)
+{
+    struct verification *v = container_of(reader, struct verifier, reader)->v;
+    const struct run *run = wanted->run;
+
     v->on_progress(v);
-    return err;
+    if (!result->loss)
+        v->bytes += run->bytes;
+    else if (result->lacks_pack)
+        report_loss(v, wanted->owner, run->first, run->end, LOSS_MISSING, result->why);
+    else
+        return verify_blocks(v, wanted->owner, run);
+    return E_OK;
 }
 
-/* ---- tiered records ---- */
-
-static enum err verify_tiered_runs(struct verification *v, struct need need, const struct runs *runs)
+/* `runs` are in x->group. `why` explains their gaps. */
+static void add_runs(struct verifier *x, struct need need, const struct runs *runs, const char *why)
 {
-    enum err err = E_OK;
+    struct need *owner = arena_alloc(&x->group, sizeof(*owner));
+    int64_t next = need.first;
 
-    for (int i = 0; i < runs->n && !err; i++)
-        if (runs->v[i].end > need.first && runs->v[i].first < need.end)
-            err = verify_pack(v, &(struct needed_run){runs->v[i], need}, 1);
-    return err;
-}
-
-static enum err verify_catalog(struct verification *v, const struct point_partition *p, struct arena *a)
-{
-    const struct need need = {p, p->start, p->runs_from};
-    struct tier_catalog catalog;
-    struct runs runs;
-    enum err err = tier_catalog_read(v->call, &p->catalog, a, &catalog);
-
-    if (err)
-        return judge_read(v, need, need.first, need.end, err);
-    report_loss(v, need, 0, catalog.start, "the catalog begins after them");
-    report_loss(v, need, catalog.end, INT64_MAX, "the catalog ends before them");
-    for (int i = 0; i < catalog.pages.n; i++) {
-        const struct run_page *page = &catalog.pages.v[i];
-
-        if ((err = judge_read(v, need, page->first, page->end, tier_page_read(v->call, page, a, &runs))) ||
-            (err = verify_tiered_runs(v, need, &runs)))
-            return err;
+    *owner = need;
+    for (int i = 0; i < runs->n; next = runs->v[i++].end) {
+        report_loss(x->v, owner, next, runs->v[i].first, LOSS_MISSING, why);
+        report_loss(x->v, owner, runs->v[i].first, next, LOSS_DAMAGED, "they are listed twice");
+        run_reader_add(&x->reader, x->v->call->heap, (struct wanted_run){.run = &runs->v[i], .owner = owner});
     }
-    return verify_tiered_runs(v, need, &catalog.tail);
+    report_loss(x->v, owner, next, need.end, LOSS_MISSING, why);
+}
+
+static enum err read_group(struct verifier *x)
+{
+    const enum err err = run_reader_read(&x->reader, x->v->call);
+
+    arena_reset(&x->group);
+    return err;
 }
 
 /* ---- the point's own records ---- */
 
-static enum err read_pages(struct verification *v, const struct restore_point *point, struct arena *a,
-                           struct runs *all)
+/* Verifies the partitions from *next on, as many as make a group. */
+static enum err verify_group(struct verifier *x, int *next)
 {
-    for (int i = 0; i < point->pages.n; i++) {
-        const enum err err = page_read(v->call, &point->pages.v[i], a, all);
+    const struct restore_point *point = x->point;
+    struct bucket_call *c = x->v->call;
+    VECTOR(int) chosen = {0};
+    struct runs *each;
 
-        if (object_is_lost(err))
-            v->on_loss(v, NULL, 0, 0, v->call->why);
-        else if (err)
-            return err;
-        if (all->n > CHOSEN_RUNS_MAX)
-            return bucket_fail(v->call, E_CORRUPT_MESSAGE, "the restore point has too many parts");
+    for (int64_t runs = 0; *next < point->partitions.n && runs < GROUP_RUNS; ++*next) {
+        *vector_add(&x->group, &chosen) = *next;
+        runs += point->partitions.v[*next].n_runs;
     }
+    const enum err err = point_read_runs(c, point, chosen.v, chosen.n, &x->group, &each);
+    if (err && !object_is_lost(err))
+        return err;
+    for (int i = 0; i < chosen.n; i++) {
+        const struct point_partition *p = &point->partitions.v[chosen.v[i]];
+
+        if (x->reader.n + each[i].n > CHOSEN_RUNS_MAX)
+            return bucket_fail(c, E_CORRUPT_MESSAGE,
+                               "partitions of the restore point claim the same records");
+        add_runs(x, (struct need){p, p->runs_from, p->end, .is_tiered = false}, &each[i], c->why);
+    }
+    return read_group(x);
+}
+
+/* ---- tiered records ---- */
+
+/* What a partition's catalog and its pages list. */
+struct tiered_runs {
+    struct runs runs; /* on the heap */
+    char *why;        /* the first of these objects that is lost; NULL: none */
+};
+
+static enum err note_if_lost(struct bucket_call *c, struct tiered_runs *tier, enum err err)
+{
+    if (!object_is_lost(err))
+        return err;
+    tier->why = tier->why ?: heap_str(c->heap, SLICE(c->why));
     return E_OK;
 }
 
-static void report_gaps(struct verification *v, struct need need, const struct runs *runs)
+static void keep_needed_runs(struct heap *heap, const struct point_partition *p, const struct runs *runs,
+                             struct runs *to)
 {
-    int64_t next = need.first;
-
-    for (int i = 0; i < runs->n; next = runs->v[i++].end) {
-        report_loss(v, need, next, runs->v[i].first, "no readable page lists them");
-        report_loss(v, need, runs->v[i].first, next, "they are listed twice");
-    }
-    report_loss(v, need, next, need.end, "no readable page lists them");
+    for (int i = 0; i < runs->n; i++)
+        if (runs->v[i].end > p->start && runs->v[i].first < p->runs_from)
+            *vector_add(heap, to) = runs->v[i];
 }
 
-static int compare_packs(const void *a, const void *b)
+static enum err list_tiered_runs(struct bucket_call *c, void *verifier, int i)
 {
-    const struct object_ref *x = &((const struct needed_run *)a)->run.index,
-                            *y = &((const struct needed_run *)b)->run.index;
-    uint8_t first[OBJECT_REF_BYTES], second[OBJECT_REF_BYTES];
+    const struct verifier *x = verifier;
+    const struct point_partition *p = &x->point->partitions.v[i];
+    struct tiered_runs *tier = &x->tiers[i];
+    struct tier_catalog catalog;
+    struct runs page;
+    struct arena a;
 
-    object_ref_encode(x, first);
-    object_ref_encode(y, second);
-    return memcmp(first, second, sizeof(first));
-}
-
-static enum err verify_series(struct verification *v, const struct restore_point *point, struct arena *a)
-{
-    VECTOR(struct needed_run) needed = {0};
-    struct runs all = {0};
-    enum err err = read_pages(v, point, a, &all);
-
-    if (err)
-        return err;
-    const struct runs *each = point_assign_runs(point, all, a);
-    for (int i = 0; i < point->partitions.n; i++) {
-        const struct point_partition *p = &point->partitions.v[i];
-        const struct need need = {p, p->runs_from, p->end};
-
-        if (needed.n + each[i].n > all.n)
-            return bucket_fail(v->call, E_CORRUPT_MESSAGE,
-                               "partitions of the restore point claim the same records");
-        report_gaps(v, need, &each[i]);
-        for (int k = 0; k < each[i].n; k++)
-            *vector_add(a, &needed) = (struct needed_run){each[i].v[k], need};
+    if (!p->catalog.id.kind)
+        return E_OK;
+    arena_init(&a, c->heap, SIZE_MAX);
+    enum err err = note_if_lost(c, tier, tier_catalog_read(c, &p->catalog, &a, &catalog));
+    for (int k = 0; k < catalog.pages.n && !err; k++) {
+        err = note_if_lost(c, tier, tier_page_read(c, &catalog.pages.v[k], &a, &page));
+        keep_needed_runs(c->heap, p, &page, &tier->runs);
     }
-    if (needed.n > 0)
-        qsort(needed.v, (size_t)needed.n, sizeof(*needed.v), compare_packs);
-    for (int from = 0, to = 0; from < needed.n && !err; from = to) {
-        while (to < needed.n && object_id_eq(&needed.v[to].run.index.id, &needed.v[from].run.index.id))
-            to++;
-        err = verify_pack(v, &needed.v[from], to - from);
-    }
+    keep_needed_runs(c->heap, p, &catalog.tail, &tier->runs);
+    arena_drop(&a);
     return err;
 }
 
-enum err verify_point(struct verification *v, const struct restore_point *point)
+static size_t bytes_of_catalog(const void *verifier, int i)
 {
+    return CATALOG_BYTES;
+}
+
+static void drop_tiered_runs(struct heap *heap, struct tiered_runs *tier)
+{
+    vector_drop(heap, &tier->runs);
+    heap_free(heap, tier->why);
+    tier->why = NULL;
+}
+
+static enum err take_tiered_runs(struct bucket_call *c, void *verifier, int i)
+{
+    struct verifier *x = verifier;
+    const struct point_partition *p = &x->point->partitions.v[i];
+    struct tiered_runs *tier = &x->tiers[i];
+    const struct slice copy =
+        arena_copy(&x->group, slice_of(tier->runs.v, (size_t)tier->runs.n * sizeof(struct run)));
+
+    add_runs(x, (struct need){p, p->start, p->runs_from, .is_tiered = true},
+             &(struct runs){.v = (struct run *)copy.p, .n = tier->runs.n},
+             tier->why ?: "the catalog doesn't have them");
+    drop_tiered_runs(c->heap, tier);
+    return x->reader.n >= GROUP_RUNS ? read_group(x) : E_OK;
+}
+
+static enum err verify_tiers(struct verifier *x)
+{
+    struct bucket_call *c = x->v->call;
+    const struct bucket_jobs jobs = {.n = x->point->partitions.n,
+                                     .at_once = BUCKET_JOBS_AT_ONCE,
+                                     .job = list_tiered_runs,
+                                     .state = x,
+                                     .take = take_tiered_runs,
+                                     .bytes_of = bytes_of_catalog};
+
+    x->tiers = heap_alloc(c->heap, (size_t)jobs.n * sizeof(*x->tiers));
+    const enum err err = bucket_run_jobs(c, &jobs) ?: read_group(x);
+    for (int i = 0; i < jobs.n; i++)
+        drop_tiered_runs(c->heap, &x->tiers[i]);
+    heap_free(c->heap, x->tiers);
+    return err;
+}
+
+enum err verify_records(struct verification *v, const struct restore_point *point)
+{
+    struct verifier x = {.v = v, .point = point, .reader.take = judge_run};
+    enum err err = E_OK;
+
+    arena_init(&x.group, v->call->heap, SIZE_MAX);
+    for (int next = 0; next < point->partitions.n && !err;)
+        err = verify_group(&x, &next);
+    if (!err)
+        err = verify_tiers(&x);
+    run_reader_drop(&x.reader, v->call->heap);
+    arena_drop(&x.group);
+    return err;
+}
+
+/* ---- without the records ---- */
+
+static void report_range(struct verification *v, const struct point_partition *p,
+                         const struct lost_range *range, struct arena *a)
+{
+    char name[BUCKET_NAME_MAX];
+
+    if (range_is_lost(range))
+        v->on_loss(v, (struct loss){p, range->first, range->end, LOSS_MISSING,
+                                    range->object.kind ? arena_printf(a, "some or all of them; %s is lost",
+                                                                      object_name(&range->object, name))
+                                                       : "some or all of them; no readable page lists them"});
+}
+
+enum err verify_objects_exist(struct verification *v, const struct restore_point *point)
+{
+    struct object_filter listed;
+    struct audit audit;
     struct arena a;
 
     arena_init(&a, v->call->heap, SIZE_MAX);
-    enum err err = verify_series(v, point, &a);
+    const enum err err =
+        audit_list_objects(v->call, &listed) ?: audit_point(v->call, &listed, point, NULL, 0, &a, &audit);
     for (int i = 0; i < point->partitions.n && !err; i++) {
-        arena_reset(&a);
-        if (point->partitions.v[i].catalog.id.kind)
-            err = verify_catalog(v, &point->partitions.v[i], &a);
+        report_range(v, &point->partitions.v[i], &audit.partitions[i].tiered, &a);
+        report_range(v, &point->partitions.v[i], &audit.partitions[i].runs, &a);
     }
+    object_filter_drop(&listed);
     arena_drop(&a);
     return err;
 }

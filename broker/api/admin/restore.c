@@ -4,6 +4,7 @@
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
 #include "broker/data/replica/restoring.h"
+#include "bucket/format/object.h"
 #include "config/topic_config.h"
 #include "proto/schema/RestoreMetadata.h"
 #include "proto/schema/RestoreRecords.h"
@@ -86,6 +87,57 @@ static void add_part(struct scatter *s, const struct RestoreRecordsRequest_Parti
         scatter_add(s, &part->item);
 }
 
+/* ---- whether the command writes tiered records where this broker reads them ---- */
+
+struct probe {
+    struct pool_job job;
+    struct pool_queue queue;
+    struct request *request;
+    struct object_ref ref;
+    struct bucket_call call;
+    atomic_bool is_canceled;
+    enum err err;
+};
+
+static void look_for_probe(struct pool_job *job)
+{
+    struct probe *p = container_of(job, struct probe, job);
+
+    p->err = object_check_exists(&p->call, &p->ref.id);
+}
+
+static void respond_to_probe(struct msg *call)
+{
+    struct probe *p = container_of(call, struct probe, job.call);
+    struct RestoreRecordsResponse *out = p->request->out;
+
+    out->probe_failure = SLICE(p->err ? p->call.why : "");
+    request_respond(p->request);
+}
+
+static void cancel_probe(struct request *r)
+{
+    ((struct probe *)r->state)->is_canceled = true;
+}
+
+static void begin_probe(struct request *r, struct slice ref)
+{
+    struct node *node = r->net->node;
+    struct probe *p = r->state = arena_alloc(&r->arena, sizeof(*p));
+
+    p->request = r;
+    p->call = (struct bucket_call){.bucket = node->bucket, .heap = node->heap, .canceled = &p->is_canceled};
+    if (!node->bucket || !object_ref_decode(ref, &p->ref) || !p->ref.id.kind) {
+        p->err = bucket_fail(&p->call, E_INVALID_REQUEST,
+                             node->bucket ? "the request names no object" : "it has no bucket.url");
+        respond_to_probe(&p->job.call);
+        return;
+    }
+    r->on_close = r->on_shutdown = cancel_probe;
+    pool_queue_init(&p->queue, node->pool, 1);
+    pool_call(r->net->loop, &p->queue, &p->job, look_for_probe, respond_to_probe);
+}
+
 void restore_records(struct request *r)
 {
     const struct RestoreRecordsRequest *in = r->in;
@@ -95,6 +147,10 @@ void restore_records(struct request *r)
     if (!may(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME) && !authorize(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME)) {
         out->error_code = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
         request_respond(r);
+        return;
+    }
+    if (in->probe.len > 0) {
+        begin_probe(r, in->probe);
         return;
     }
     request_exempt_from_quota(r);

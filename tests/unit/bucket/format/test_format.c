@@ -224,11 +224,9 @@ BUCKET_TEST(bucket_format, tells_a_newer_version)
 
 static const char *losses;
 
-static void note_loss(struct verification *v, const struct point_partition *p, int64_t first, int64_t end,
-                      const char *why)
+static void note_loss(struct verification *v, struct loss loss)
 {
-    if (p)
-        losses = arena_printf(&w.arena, "%s%d-%d", losses, (int)first, (int)end);
+    losses = arena_printf(&w.arena, "%s%d-%d", losses, (int)loss.first, (int)loss.end);
 }
 
 static void ignore_progress(struct verification *v)
@@ -238,7 +236,7 @@ static void ignore_progress(struct verification *v)
 static const char *find_losses(const struct restore_point *point)
 {
     losses = "";
-    CHECK_OK(verify_point(&(struct verification){&w.call, note_loss, ignore_progress, 0}, point));
+    CHECK_OK(verify_records(&(struct verification){&w.call, note_loss, ignore_progress, 0}, point));
     return losses;
 }
 

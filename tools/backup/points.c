@@ -1,0 +1,337 @@
+#include "tools/backup/points.h"
+#include "base/text/text.h"
+#include "base/text/units.h"
+#include "bucket/format/snapshot.h"
+#include "bucket/store/jobs.h"
+#include "tools/cli/moment.h"
+#include "tools/cli/screen.h"
+
+/* Returns the index of the newest point before `end` whose number is below `number`, or -1. */
+static int find_older(const struct point_ids *points, int end, int64_t number)
+{
+    while (end > 0 && point_number(&points->v[end - 1]) >= number)
+        end--;
+    return end - 1;
+}
+
+/* What a point says about its place among the others. */
+struct place {
+    bool is_known, is_partial;
+    uint32_t lineage;
+    int64_t complete_below; /* of a partial point: no point from this number up to it is complete */
+};
+
+/* The receipt stands in for a point that can't be read. Whoever uses such a point reports its loss. */
+static bool read_place(struct backup_source *s, const struct object_id *id, struct place *out)
+{
+    struct point_summary summary;
+    struct restore_point point;
+    struct arena a;
+
+    arena_init(&a, s->t->heap, SIZE_MAX);
+    enum err err = point_read(&s->call, id, &a, &point);
+    if (!err)
+        *out = (struct place){true, point_is_partial(&point), point.lineage,
+                              point.last_complete.kind ? point_number(&point.last_complete) + 1LL : 0};
+    else if ((object_is_lost(err) || err == E_UNSUPPORTED_VERSION) &&
+             !(err = point_read_summary(&s->call, id, &summary)))
+        *out = (struct place){summary.is_known, summary.is_partial, summary.lineage, point_number(id)};
+    arena_drop(&a);
+    return backup_source_check(s, err);
+}
+
+bool backup_list_points(struct backup_source *s, struct folder_points *out)
+{
+    *out = (struct folder_points){0};
+    if (!backup_source_check(s, points_list(&s->call, &s->t->arena, &out->all)))
+        return false;
+    for (int end = out->all.n; end > 0;) {
+        struct place place = {0};
+        int at = end;
+
+        while (at > 0 && !place.is_known)
+            if (!read_place(s, &out->all.v[--at], &place))
+                return false;
+        const int first = find_older(&out->all, at, place.lineage) + 1;
+        *vector_add(&s->t->arena, &out->lineages) =
+            (struct lineage){place.lineage, {.v = out->all.v + first, .n = end - first}};
+        end = first;
+    }
+    return true;
+}
+
+/* Returns the index of the newest complete point up to `at`. -1: there is none, or an error was reported. */
+static int find_complete(struct backup_source *s, const struct point_ids *points, int at)
+{
+    struct place place;
+
+    for (; at >= 0 && read_place(s, &points->v[at], &place);
+         at = find_older(points, at, place.complete_below))
+        if (!place.is_partial)
+            return at;
+    return -1;
+}
+
+/* ---- by --point ---- */
+
+static bool has_points(struct backup_source *s, const struct folder_points *points)
+{
+    if (points->all.n == 0)
+        tool_fail(s->t, "%s has no restore point", bucket_url(s->call.bucket));
+    return points->all.n > 0;
+}
+
+bool backup_find_point(struct backup_source *s, const struct folder_points *points, struct object_id *out)
+{
+    struct tool *t = s->t;
+    const struct point_ids *all = &points->all;
+    const char *text = flag_text(&t->flags, "point");
+    int64_t number = -1, latest_ms = INT64_MAX;
+    int at = all->n - 1;
+
+    if (text && object_name_parse(text, out) && out->kind == OBJECT_POINT)
+        return true;
+    if (text && !slice_int(SLICE(text), 0, UINT32_MAX, &number) &&
+        !moment_parse(text, io_wall_ms(t->io), &latest_ms)) {
+        tool_usage(t, "--point takes a number from `weir backup list`, or a time: " MOMENT_EXAMPLES);
+        return false;
+    }
+    if (!has_points(s, points))
+        return false;
+    while (at >= 0 && (number >= 0 ? point_number(&all->v[at]) != number : all->v[at].stamp.ms > latest_ms))
+        at--;
+    if (at < 0) {
+        tool_fail(t,
+                  "no restore point fits --point %s; the oldest is %u, of %s. `weir backup list` shows all",
+                  text, point_number(&all->v[0]), backup_time_text(&t->arena, all->v[0].stamp.ms));
+        return false;
+    }
+    const int complete = number >= 0 ? -1 : find_complete(s, all, at);
+    *out = all->v[complete >= 0 ? complete : at];
+    return !t->ended;
+}
+
+/* ---- the point that has a topic ---- */
+
+/* *out is zero if the point lacks the topic, and after an error. */
+static enum err read_topic_id(struct bucket_call *call, const struct object_id *id, const char *name,
+                              struct uuid *out)
+{
+    struct restore_point point;
+    struct free_list free_list;
+    struct image *image;
+    struct arena a;
+
+    *out = (struct uuid){0};
+    arena_init(&a, call->heap, SIZE_MAX);
+    free_list_init(&free_list, call->heap);
+    enum err err = point_read(call, id, &a, &point);
+    if (!err && !(err = bucket_snapshot_read(call, &point.snapshot, &free_list, &image))) {
+        const struct image_topic *topic = image_topic_by_name(image, SLICE(name));
+
+        if (topic && point_find_partition(&point, topic->id, 0))
+            *out = topic->id;
+        image_unref(image, &free_list);
+    }
+    free_list_drain(&free_list);
+    arena_drop(&a);
+    return err;
+}
+
+/* The receipts of release 0.3.0 name no topics, so the snapshots of its points are read, the newest first. */
+struct snapshot_search {
+    struct tool *t;
+    const struct object_id *points;
+    int n;
+    const char *name;
+    atomic_int found; /* the highest index of a point that has the topic, or is lost; -1: none so far */
+};
+
+static enum err search_snapshot(struct bucket_call *c, void *state, int i)
+{
+    struct snapshot_search *x = state;
+    const int at = x->n - 1 - i;
+    int found = x->found;
+    struct uuid id = {0};
+    const enum err err = at > found ? read_topic_id(c, &x->points[at], x->name, &id) : E_OK;
+
+    if (!uuid_is_zero(id) || object_is_lost(err))
+        while (at > found && !atomic_compare_exchange_weak(&x->found, &found, at))
+            continue;
+    return object_is_lost(err) ? E_OK : err;
+}
+
+static enum err show_search(struct bucket_call *c, void *state, int i)
+{
+    const struct snapshot_search *x = state;
+
+    if (x->found < 0)
+        screen_progress(x->t, "Looking for %s in point %u", x->name, point_number(&x->points[x->n - 1 - i]));
+    return E_OK;
+}
+
+static enum err search_snapshots(struct backup_source *s, const struct point_ids *points, const char *name,
+                                 struct topic_search *search)
+{
+    struct snapshot_search x = {s->t, points->v, search->n_unknown, name, -1};
+    enum err err = search_snapshot(&s->call, &x, 0); /* usually the newest point has the topic */
+
+    if (!err && x.found < 0) {
+        err = bucket_run_jobs(&s->call, &(struct bucket_jobs){.n = x.n,
+                                                              .at_once = BUCKET_JOBS_AT_ONCE,
+                                                              .job = search_snapshot,
+                                                              .state = &x,
+                                                              .take = show_search});
+        screen_progress_end(s->t);
+    }
+    search->newest = x.found;
+    return err;
+}
+
+/* Returns the last point of an earlier topic with this name, or -1. It only takes samples, because a week has 10,000 points. */
+static int sample_for_namesake(struct bucket_call *call, const struct object_id *points, int newest,
+                               const char *name)
+{
+    struct uuid newest_id, older = {0}, id;
+    int low = newest, high = newest;
+
+    if (read_topic_id(call, &points[newest], name, &newest_id) != E_OK)
+        return -1;
+    for (int back = 1; uuid_is_zero(older) || uuid_eq(older, newest_id); back *= 2) {
+        if (low == 0)
+            return -1;
+        low = newest > back ? newest - back : 0;
+        (void)read_topic_id(call, &points[low], name, &older);
+    }
+    while (high - low > 1) {
+        const int middle = low + (high - low) / 2;
+
+        (void)read_topic_id(call, &points[middle], name, &id);
+        *(uuid_eq(id, older) ? &low : &high) = middle;
+    }
+    return low;
+}
+
+static bool search_topic(struct backup_source *s, const struct point_ids *points, const char *name,
+                         struct topic_search *out)
+{
+    enum err err = points_find_topic(&s->call, points, SLICE(name), out);
+
+    if (!err && out->newest < 0 && out->n_unknown > 0)
+        err = search_snapshots(s, points, name, out);
+    if (!err && out->newest >= 0 && out->namesake < 0 && out->n_unknown > 0)
+        out->namesake = sample_for_namesake(&s->call, points->v, out->newest, name);
+    return backup_source_check(s, err);
+}
+
+/* ---- the point to restore ---- */
+
+struct candidate {
+    const struct object_id *point;
+    uint32_t lineage;
+    bool is_partial;
+};
+
+struct candidates {
+    VECTOR(struct candidate);
+};
+
+/* Of the points after `after` and up to `newest`, it adds the newest complete one, or else `newest`. */
+static void add_candidate(struct backup_source *s, const struct lineage *l, const char *topic, int after,
+                          int newest, struct candidates *to)
+{
+    const int complete = find_complete(s, &l->points, newest);
+    bool is_usable = complete > after;
+    struct uuid id;
+
+    if (is_usable && topic && complete < newest) { /* the topic may be younger than that point */
+        const enum err err = read_topic_id(&s->call, &l->points.v[complete], topic, &id);
+
+        is_usable = backup_source_check(s, object_is_lost(err) ? E_OK : err) && !uuid_is_zero(id);
+    }
+    *vector_add(&s->t->arena, to) =
+        (struct candidate){&l->points.v[is_usable ? complete : newest], l->number, !is_usable};
+}
+
+/* A running producer may have created the deleted topic again. Only the operator knows which of the two is meant. */
+static void add_candidates_with_topic(struct backup_source *s, const struct lineage *l, const char *topic,
+                                      struct candidates *to)
+{
+    struct topic_search search;
+
+    if (!search_topic(s, &l->points, topic, &search) || search.newest < 0)
+        return;
+    add_candidate(s, l, topic, search.namesake, search.newest, to);
+    if (search.namesake >= 0)
+        add_candidate(s, l, topic, -1, search.namesake, to);
+}
+
+static const char *describe_candidate(struct backup_source *s, const struct candidate *c)
+{
+    struct arena *a = &s->t->arena;
+    struct point_summary summary;
+    const bool has_size = point_read_summary(&s->call, c->point, &summary) == E_OK && summary.is_known;
+    const char *size = has_size ? arena_printf(a, ", topics: %d, records: %s", summary.n_topics,
+                                               text_of_bytes(a, backup_summary_bytes(&summary)))
+                                : "";
+
+    return arena_printf(a, "--point %u   lineage %u, %s%s%s", point_number(c->point), c->lineage,
+                        backup_time_text(a, c->point->stamp.ms), size, c->is_partial ? ", partial" : "");
+}
+
+static void ask_for_point(struct backup_source *s, const struct candidates *all, const char *topic)
+{
+    struct tool *t = s->t;
+    const struct candidate *newest = &all->v[0], *oldest = &all->v[all->n - 1];
+    const char *lines = "";
+
+    for (int i = all->n - 1; i >= 0; i--)
+        lines = arena_printf(&t->arena, "%s\n  %s", lines, describe_candidate(s, &all->v[i]));
+    if (all->n == 1)
+        tool_fail(t,
+                  "%s only in partial restore points, which may lack records and parts of transactions. The "
+                  "newest is:%s",
+                  topic ? arena_printf(&t->arena, "%s is", topic) : "the cluster is", lines);
+    else if (newest->lineage == oldest->lineage)
+        tool_fail(t,
+                  "%s was deleted and created again. --point %u has the topic that existed until %s, and "
+                  "--point %u the newest one%s",
+                  topic, point_number(oldest->point), backup_time_text(&t->arena, oldest->point->stamp.ms),
+                  point_number(newest->point), newest->is_partial ? ", in a partial point" : "");
+    else
+        tool_fail(t,
+                  "%s has several lineages of restore points, because the cluster began anew with the same "
+                  "id, or its metadata went "
+                  "back in time. Choose one:%s",
+                  bucket_url(s->call.bucket), lines);
+}
+
+bool backup_find_point_to_restore(struct backup_source *s, const struct folder_points *points,
+                                  const char *topic, struct object_id *out)
+{
+    struct tool *t = s->t;
+    struct candidates all = {0};
+
+    if (flag_given(&t->flags, "point"))
+        return backup_find_point(s, points, out);
+    if (!has_points(s, points))
+        return false;
+    for (int i = 0; i < points->lineages.n && !t->ended; i++) {
+        const struct lineage *l = &points->lineages.v[i];
+
+        if (topic)
+            add_candidates_with_topic(s, l, topic, &all);
+        else
+            add_candidate(s, l, NULL, -1, l->points.n - 1, &all);
+    }
+    if (t->ended)
+        return false;
+    if (all.n == 0)
+        tool_fail(t, "no restore point in %s has the topic %s; --cluster-id names another cluster",
+                  bucket_url(s->call.bucket), topic);
+    else if (all.n > 1 || all.v[0].is_partial)
+        ask_for_point(s, &all, topic);
+    else
+        *out = *all.v[0].point;
+    return !t->ended;
+}

@@ -1,0 +1,186 @@
+#include "tools/backup/target.h"
+#include "base/text/text.h"
+#include "proto/schema/DescribeConfigs.h"
+#include "proto/schema/RestoreRecords.h"
+#include "tools/client/session.h"
+
+#define ADVICE                                                                                               \
+    "--target-config FILE or --target-set NAME=VALUE give the settings with which this machine reaches the " \
+    "cluster's bucket"
+
+/* ---- the settings ---- */
+
+/* Any broker will do, because all have the same bucket. */
+static const struct DescribeConfigsResponse_DescribeConfigsResult *describe_broker(
+    struct backup_target *target)
+{
+    struct tool *t = target->t;
+    const struct MetadataResponse *cluster = session_list_brokers(t);
+
+    for (int i = 0; cluster && i < cluster->brokers.n; i++) {
+        target->broker = cluster->brokers.v[i].node_id;
+        const char *id = arena_printf(&t->arena, "%d", target->broker);
+        struct DescribeConfigsRequest_DescribeConfigsResource resource = {
+            .resource_type = CONFIG_BROKER, .resource_name = SLICE(id), .configuration_keys.n = -1};
+        const struct client_call *call =
+            session_try(t, client_node(target->broker), API_DescribeConfigs,
+                        &(struct DescribeConfigsRequest){.resources = {&resource, 1}});
+        const struct DescribeConfigsResponse *out = call->out;
+
+        if (!call->err && out->results.n == 1 && !out->results.v[0].error_code)
+            return &out->results.v[0];
+    }
+    if (cluster)
+        tool_fail(t, "no broker tells where the cluster's bucket is; see `weir status`");
+    return NULL;
+}
+
+static const char *broker_setting(struct tool *t,
+                                  const struct DescribeConfigsResponse_DescribeConfigsResult *broker,
+                                  enum config_id id)
+{
+    for (int i = 0; i < broker->configs.n; i++)
+        if (slice_is(broker->configs.v[i].name, config_row(id)->name) && broker->configs.v[i].value.p)
+            return arena_str(&t->arena, broker->configs.v[i].value);
+    return config_row(id)->preset ?: "";
+}
+
+static void set(struct tool *t, struct backup_settings *to, enum config_id id, const char *value)
+{
+    *vector_add(&t->arena, to) = arena_printf(&t->arena, "%s=%s", config_row(id)->name, value);
+}
+
+/* The broker may have its region from the environment, and its file of authorities is on another machine. */
+static void add_broker_settings(const struct backup_source *source,
+                                const struct DescribeConfigsResponse_DescribeConfigsResult *broker,
+                                struct backup_settings *to)
+{
+    static const enum config_id ALWAYS[] = {C_bucket_url, C_bucket_endpoint, C_bucket_virtual_hosts,
+                                            C_bucket_kms_key};
+    struct tool *t = source->t;
+    const char *region = broker_setting(t, broker, C_bucket_region);
+    const bool has_moved = strcmp(broker_setting(t, broker, C_bucket_endpoint),
+                                  config_str(source->settings, C_bucket_endpoint) ?: "") != 0;
+
+    for (size_t i = 0; i < sizeof(ALWAYS) / sizeof(*ALWAYS); i++)
+        set(t, to, ALWAYS[i], broker_setting(t, broker, ALWAYS[i]));
+    if (has_moved || *region)
+        set(t, to, C_bucket_region, region);
+    if (has_moved && !*broker_setting(t, broker, C_bucket_ca_location))
+        set(t, to, C_bucket_ca_location, "");
+}
+
+/* A file without a key chooses that of the environment or the instance, as for a node. So does an empty key. */
+static bool is_key_chosen(struct tool *t, const struct backup_settings *of_flags)
+{
+    for (int i = 0; i < of_flags->n; i++)
+        if (slice_starts_with(SLICE(of_flags->v[i]), "bucket.access.key="))
+            return true;
+    return flag_given(&t->flags, "target-config");
+}
+
+/* *may_send_key: the operator or the cluster has named the key for the target's server. */
+static bool load_settings(const struct backup_source *source, struct backup_target *target,
+                          bool *may_send_key)
+{
+    struct tool *t = source->t;
+    const struct DescribeConfigsResponse_DescribeConfigsResult *broker = describe_broker(target);
+    struct backup_settings all = {0}, of_flags = {0};
+
+    if (!broker || !backup_add_source_settings(t, &all) ||
+        !backup_add_settings(t, flag_text(&t->flags, "target-config"), "target-set", &of_flags))
+        return false;
+    add_broker_settings(source, broker, &all);
+    if ((*may_send_key = is_key_chosen(t, &of_flags))) {
+        set(t, &all, C_bucket_access_key, "");
+        set(t, &all, C_bucket_secret_key, "");
+    }
+    for (int i = 0; i < of_flags.n; i++)
+        *vector_add(&t->arena, &all) = of_flags.v[i];
+    if (!(target->settings = backup_load_settings(t, &all)))
+        return false;
+    const char *key = config_str(target->settings, C_bucket_access_key) ?: "";
+    *may_send_key |= *key && strcmp(key, broker_setting(t, broker, C_bucket_access_key)) == 0;
+    return true;
+}
+
+/* ---- the folder ---- */
+
+static bool open_folder(const struct backup_target *target, struct bucket_call *c)
+{
+    *c = (struct bucket_call){.heap = target->t->heap};
+    if (!(c->bucket = backup_open_folder(target->t, target->settings, target->cluster_id, c->why)))
+        tool_fail(target->t, "%s; " ADVICE, c->why);
+    return c->bucket != NULL;
+}
+
+static bool stop_listing(void *arg, const char *name, int64_t size)
+{
+    return false;
+}
+
+bool backup_target_find(const struct backup_source *source, const char *cluster_id, struct backup_target *out)
+{
+    struct tool *t = source->t;
+    struct bucket_call c;
+    bool may_send_key;
+
+    *out = (struct backup_target){.t = t, .cluster_id = cluster_id};
+    if (!load_settings(source, out, &may_send_key) || !open_folder(out, &c))
+        return false;
+    if (!may_send_key && bucket_servers_differ(c.bucket, source->call.bucket))
+        tool_fail(t,
+                  "the tiered records go to %s, which is on another server than the point. Give the key for "
+                  "that server with --target-config FILE, "
+                  "or with --target-set bucket.access.key=ID --target-set bucket.secret.key=SECRET. With an "
+                  "empty ID, the key comes from the environment or the instance",
+                  bucket_url(c.bucket));
+    else if (bucket_list(&c, object_folder(OBJECT_CATALOG), stop_listing, NULL) != E_OK)
+        tool_fail(t, "%s; " ADVICE, c.why);
+    bucket_close(c.bucket);
+    return !t->ended;
+}
+
+/* Returns why the broker can't read the object; NULL: it can, or it is too old to try. */
+static const char *ask_broker_to_read(const struct backup_target *target, const struct object_ref *ref)
+{
+    uint8_t encoded[OBJECT_REF_BYTES];
+
+    object_ref_encode(ref, encoded);
+    const struct RestoreRecordsResponse *out =
+        session_send(target->t, client_node(target->broker), API_RestoreRecords,
+                     &(struct RestoreRecordsRequest){.probe = slice_of(encoded, sizeof(encoded))});
+    return out && out->probe_failure.len > 0 ? arena_str(&target->t->arena, out->probe_failure) : NULL;
+}
+
+/* In the right folder, the cluster's sweeper removes the object. */
+bool backup_target_probe(const struct backup_target *target)
+{
+    struct tool *t = target->t;
+    char name[BUCKET_NAME_MAX];
+    struct object_ref ref;
+    struct bucket_call c;
+    const char *failure;
+
+    if (!open_folder(target, &c))
+        return false;
+    if (object_write(&c, OBJECT_PAGE, (struct object_stamp){.ms = io_wall_ms(t->io)}, SLICE("probe"), &ref) !=
+        E_OK) {
+        tool_fail(t, "%s; " ADVICE, c.why);
+    } else if ((failure = ask_broker_to_read(target, &ref))) {
+        tool_fail(t,
+                  "broker %d can't see what this command writes to %s, so it would miss the tiered records: "
+                  "%s; " ADVICE,
+                  target->broker, bucket_url(c.bucket), failure);
+        (void)bucket_remove(&c, object_name(&ref.id, name));
+    }
+    bucket_close(c.bucket);
+    return !t->ended;
+}
+
+void backup_target_drop(struct backup_target *target)
+{
+    if (target->settings)
+        config_drop(target->settings);
+    target->settings = NULL;
+}

@@ -13,7 +13,7 @@ request
         StartOffset  int64        0+
         EndOffset    int64        0+
         Records      records      0+
-    Probe            bytes        0+  tag=0
+    Probe            bytes?       0+  tag=0 default=null
 
 response
     ErrorCode       int16        0+
@@ -22,4 +22,4 @@ response
         ErrorCode   int16        0+
         NextOffset  int64        0+
         IsComplete  bool         0+
-    ProbeFailure    string       0+  tag=0
+    ProbeFailure    string?      0+  tag=0 default=null

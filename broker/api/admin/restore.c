@@ -111,7 +111,7 @@ static void respond_to_probe(struct msg *call)
     struct probe *p = container_of(call, struct probe, job.call);
     struct RestoreRecordsResponse *out = p->request->out;
 
-    out->probe_failure = SLICE(p->err ? p->call.why : "");
+    out->probe_failure = p->err ? SLICE(p->call.why) : SLICE_NULL;
     request_respond(p->request);
 }
 

@@ -105,7 +105,7 @@ struct ctl_out {
     int cost;                          /* other work of this step, in units of one record */
     size_t reserved;                   /* memory for this step's records, which the tip doesn't have yet */
     bool no_memory;                    /* a change was refused for lack of memory */
-    bool is_restore;                   /* the decision may set restore.point, and use all memory */
+    bool is_restore;                   /* the decision may store any setting, and use all memory */
     void *state;                       /* kept between the steps of a long decision, from `arena` */
     bool more;                         /* call the decision again */
     struct quota_spending *quota;      /* controller_mutation_rate of the client; NULL: there is no limit */

@@ -13,7 +13,13 @@
 enum restore_action { RESTORE_DESCRIBE, RESTORE_CREATE, RESTORE_OPEN, RESTORE_CLOSE, RESTORE_MARK_DAMAGED };
 
 /* How far the restore of a whole cluster has come. */
-enum restore_stage { RESTORE_NOT_BEGUN, RESTORE_CREATING, RESTORE_FILLING, RESTORE_FINISHED };
+enum restore_stage {
+    RESTORE_NOT_BEGUN,
+    RESTORE_CREATING, /* settings, closed topics, and groups' offsets */
+    RESTORE_SECURING, /* ACLs and users */
+    RESTORE_OPENING,  /* each topic gets its records, and opens. The quotas follow the last one */
+    RESTORE_FINISHED
+};
 
 enum {
     RESTORE_ITEMS_MAX = 200,         /* in each list of a RestoreMetadata request */

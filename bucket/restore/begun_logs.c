@@ -8,12 +8,12 @@ static bool refuse_log(struct restore *r, const struct restored_partition *p)
 {
     if (!restore_update_topics(r) || p->topic->state != TOPIC_RESTORING) /* another tool has finished it */
         return !r->err;
-    return restore_fail(r, E_INVALID_REQUEST,
-                        "Others have written to %.*s-%d or deleted from it since the restore began, as Kafka "
-                        "allows. To keep the topic as it is, remove its setting " SETTING_RESTORE_POINT
-                        ". To get the "
-                        "point's records, restore it under another name with --topic and --as.",
-                        TEXT(p->topic->wanted.name), p->saved.index);
+    return restore_fail_topic(
+        r, p->topic, E_INVALID_REQUEST,
+        "Others have written to %.*s-%d or deleted from it since the restore began, as Kafka "
+        "allows. To keep the topic as it is, remove its setting " SETTING_RESTORE_POINT ". To get the "
+        "point's records, restore it under another name with --topic and --as.",
+        TEXT(p->topic->wanted.name), p->saved.index);
 }
 
 /* Sets p->found, unless the log has nothing to check. Returns why it must be tried again. */
@@ -58,16 +58,16 @@ static enum err read_last_batch(struct restore *r, struct restored_partition *p)
 static bool find_last_batch(struct restore *r, struct restored_partition *p)
 {
     r->stalled_since = 0;
-    while (p->topic->state == TOPIC_RESTORING && !p->topic->is_tiered && goal_end(p) > 0) {
+    p->found = (struct batch_view){0};
+    while (is_being_filled(p->topic) && p->topic->was_begun && !p->topic->is_tiered && goal_end(p) > 0) {
         struct refusal why =
             restore_refusal_of(p->leader < 0 ? E_LEADER_NOT_AVAILABLE : read_last_batch(r, p));
         const char *subject = arena_printf(&r->scratch, "%.*s-%d can't be checked",
                                            TEXT(p->topic->wanted.name), p->saved.index);
 
         why.is_temporary |= why.err == E_REPLICA_NOT_AVAILABLE || why.err == E_CORRUPT_MESSAGE;
-        if (why.err == E_CLUSTER_AUTHORIZATION_FAILED)
-            why.text = "to continue a restore, you need ClusterAction on the cluster";
-        if (!why.err || !restore_await_retry(r, subject, why) || !restore_update_topics(r))
+        why.is_temporary |= why.err == E_CLUSTER_AUTHORIZATION_FAILED; /* the topic has just opened */
+        if (!why.err || !restore_await_topic(r, p->topic, subject, why))
             break;
     }
     return !r->err;
@@ -102,8 +102,7 @@ static void plan_comparison(struct download *d, struct restored_partition *p)
     struct batch_view extra;
 
     p->is_foreign = p->found.len > 0 && !has_mark_of_restore(&p->found);
-    if (!p->is_foreign || p->found.producer_id >= 0 || p->found.base_offset < p->saved.start ||
-        !restore_add_tiered_runs(d->restore, p))
+    if (!p->is_foreign || p->found.producer_id >= 0 || p->found.base_offset < p->saved.start)
         return;
     if (batch_view(p->last_batch, &extra) == E_OK)
         compare_batch(d, p, &extra);
@@ -111,7 +110,7 @@ static void plan_comparison(struct download *d, struct restored_partition *p)
         if (p->runs.v[i].first <= last)
             download_add(d, p, &(struct runs){.v = &p->runs.v[i], .n = 1}, last);
     if (d->reader.n == planned && last < p->saved.end &&
-        d->restore->plan.losses > 0) /* its original is lost by now */
+        p->topic->has_holes) /* its original is lost by now */
         p->is_foreign = false;
 }
 
@@ -119,13 +118,11 @@ bool restore_check_begun_logs(struct restore *r)
 {
     struct download d = {.restore = r, .take = compare_batch};
 
-    if (r->plan.has_begun && r->partitions.n > 0)
-        restore_begin_step(r, "Checking what is already restored", 0);
     for (int i = 0; i < r->partitions.n && !r->err && find_last_batch(r, r->partitions.v[i]); i++)
         plan_comparison(&d, r->partitions.v[i]);
     download_run(&d);
     for (int i = 0; i < r->partitions.n && !r->err; i++)
-        if (r->partitions.v[i]->is_foreign)
+        if (r->partitions.v[i]->is_foreign && !has_failed(r->partitions.v[i]->topic))
             refuse_log(r, r->partitions.v[i]);
     return !r->err;
 }

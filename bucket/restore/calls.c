@@ -4,7 +4,13 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { SENTENCE_MAX = 1024, RETRY_MIN_MS = 20, RETRY_MAX_MS = 1000, RESPONSE_MAX = 64 << 20 };
+enum {
+    SENTENCE_MAX = 1024,
+    RETRY_MIN_MS = 20,
+    RETRY_MAX_MS = 1000,
+    RESPONSE_MAX = 64 << 20,
+    NAMES_SHOWN = 5
+};
 
 __attribute__((format(printf, 2, 0))) static const char *format_sentence(struct restore *r,
                                                                          const char *format, va_list args)
@@ -30,8 +36,10 @@ bool restore_fail(struct restore *r, enum err err, const char *format, ...)
 
 bool restore_check_bucket(struct restore *r, const struct bucket_call *c, enum err err)
 {
-    const char *advice = r->image ? "--skip-damaged names the records that are lost, and restores all others"
-                                  : "try an older point with --point";
+    const char *advice =
+        r->image
+            ? "--skip-damaged names the groups' records that are lost, and --skip-groups gives up all offsets"
+            : "try an older point with --point";
 
     if (object_is_lost(err))
         return restore_fail(r, err, "%s. Put the object back if the bucket keeps versions. Otherwise, %s.",
@@ -46,15 +54,20 @@ bool restore_fail_topic(struct restore *r, struct restored_topic *t, enum err er
     va_start(args, format);
     const char *why = format_sentence(r, format, args);
     va_end(args);
-    if (t)
+    if (!t)
+        return restore_fail(r, err, "%s", why);
+    if (!t->failure) {
         t->failure = why;
-    return restore_fail(r, err, "%s", why);
+        t->err = err;
+    }
+    return false;
 }
 
 bool restore_check_read(struct restore *r, struct restored_topic *t, const struct bucket_call *c,
                         enum err err)
 {
-    return restore_check_bucket(r, c, err);
+    return t && object_is_lost(err) ? restore_fail_topic(r, t, err, "%s.", c->why)
+                                    : restore_check_bucket(r, c, err);
 }
 
 void restore_note(struct restore *r, const char *format, ...)
@@ -64,6 +77,17 @@ void restore_note(struct restore *r, const char *format, ...)
     va_start(args, format);
     *vector_add(&r->arena, &r->plan.notes) = format_sentence(r, format, args);
     va_end(args);
+}
+
+const char *restore_list_names(struct restore *r, const struct topic_list *topics)
+{
+    const char *names = "";
+
+    for (int i = 0; i < at_most(topics->n, NAMES_SHOWN); i++)
+        names =
+            arena_printf(&r->arena, "%s%s%.*s", names, i > 0 ? ", " : "", TEXT(topics->v[i]->wanted.name));
+    return topics->n > NAMES_SHOWN ? arena_printf(&r->arena, "%s and %d more", names, topics->n - NAMES_SHOWN)
+                                   : names;
 }
 
 void restore_begin_step(struct restore *r, const char *step, int64_t bytes)
@@ -158,7 +182,7 @@ struct refusal restore_refusal(struct restore *r, const struct client_call *call
     return why;
 }
 
-bool restore_await_retry(struct restore *r, const char *subject, struct refusal why)
+static bool await_retry(struct restore *r, struct restored_topic *t, const char *subject, struct refusal why)
 {
     const int64_t now = io_clock(r->o.io);
 
@@ -166,15 +190,22 @@ bool restore_await_retry(struct restore *r, const char *subject, struct refusal 
         r->stalled_since = now;
     const int64_t stalled_ms = (now - r->stalled_since) / NS_PER_MS;
     if (!why.is_temporary || stalled_ms >= r->o.patience_ms)
-        return restore_fail(r, why.err, "%s: %s (%s).", subject, why.text, err_name(why.err));
+        return restore_fail_topic(r, t, why.err, "%s: %s (%s).", subject, why.text, err_name(why.err));
     io_sleep(r->o.io,
              (stalled_ms / 4 < RETRY_MAX_MS ? stalled_ms / 4 + RETRY_MIN_MS : RETRY_MAX_MS) * NS_PER_MS);
     return true;
 }
 
+bool restore_await_retry(struct restore *r, const char *subject, struct refusal why)
+{
+    return await_retry(r, NULL, subject, why);
+}
+
+/* r->stalled_since stays, so that the topics which have waited together also fail together. */
 bool restore_await_topic(struct restore *r, struct restored_topic *t, const char *subject, struct refusal why)
 {
-    return restore_await_retry(r, subject, why) && restore_update_topics(r);
+    await_retry(r, t, subject, why);
+    return !r->err && restore_update_topics(r);
 }
 
 void restore_init_call(struct restore *r, struct client_call *call, struct client_route route, int16_t api,
@@ -191,6 +222,7 @@ const void *restore_ask(struct restore *r, int16_t api, const void *in, enum err
     struct client_call call;
     struct refusal why;
 
+    r->stalled_since = 0;
     do {
         restore_init_call(r, &call, client_any(), api, in);
         r->o.host.send(r->o.host.arg, &call, 1);
@@ -209,18 +241,31 @@ const struct RestoreMetadataResponse *restore_ask_controller(struct restore *r,
 {
     const struct RestoreMetadataResponse *out;
 
-    ASSERT(r->phase > PHASE_PLANNED ||
-           (in.action == RESTORE_DESCRIBE && in.stage == RESTORE_NOT_BEGUN)); /* invariant 4 */
+    ASSERT(r->is_running || (in.action == RESTORE_DESCRIBE && in.stage == RESTORE_NOT_BEGUN &&
+                             in.records.n == 0)); /* invariant 4 */
     in.point = r->label;
     if (r->o.topic)
         in.stage = RESTORE_NOT_BEGUN;
-    if (!(out = restore_ask(r, API_RestoreMetadata, &in, E_OK)))
+    if (!(out = restore_ask(r, API_RestoreMetadata, &in, E_INVALID_REQUEST)))
         return NULL;
-    if (out->topics.n < in.topics.n || out->stage < 0 || out->stage > RESTORE_FINISHED) {
+    r->shares_point = out->stage && slice_eq(out->point, r->label);
+    if (!r->o.topic && r->label.len > 0 && out->stage && !r->shares_point) {
+        r->has_rival = true;
+        restore_fail(
+            r, E_INVALID_REQUEST,
+            "This restore has begun with another point: %.*s. To begin anew, delete its topics and the "
+            "cluster-wide setting " SETTING_RESTORE_PROGRESS ".",
+            TEXT(out->point));
+    } else if (out->error_code) {
+        restore_fail(r, E_INVALID_REQUEST, "The controller refuses the restore: %s.",
+                     arena_str(&r->scratch, out->error_message));
+    } else if (out->topics.n < in.topics.n || out->stage < 0 || out->stage > RESTORE_FINISHED) {
         restore_fail(r, E_MALFORMED, "The controller's response doesn't match the request.");
-        return NULL;
     }
+    if (r->err)
+        return NULL;
+    r->cluster_stage = (enum restore_stage)out->stage;
     if (!r->o.topic)
-        r->stage = (enum restore_stage)out->stage;
+        r->stage = r->cluster_stage;
     return out;
 }

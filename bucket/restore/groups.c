@@ -217,11 +217,23 @@ static struct commit next_commit(struct restore *r, int *at)
     return c;
 }
 
+/* A topic that only has the same name must not get them. */
+static void drop_offsets_of_other_topics(struct restore *r)
+{
+    int n = 0;
+
+    for (int i = 0; i < r->offsets.n; i++)
+        if (r->offsets.v[i].topic->state == TOPIC_RESTORING)
+            r->offsets.v[n++] = r->offsets.v[i];
+    r->offsets.n = n;
+}
+
 bool restore_commit_offsets(struct restore *r)
 {
     struct commit commits[COMMITS_AT_ONCE];
 
     restore_begin_step(r, "Committing the groups' offsets", 0);
+    drop_offsets_of_other_topics(r);
     for (int at = 0, n = 0; (at < r->offsets.n || n > 0) && !r->err;) {
         struct refusal retry = {0};
 

@@ -1,10 +1,11 @@
-/* What the files of a restore share. A function that returns false or NULL has set r->err, and the first error stays.
+/* What the files of a restore share. A function that returns false or NULL has set r->err, and the first error stays. An error that
+ * concerns one topic sets only that topic's `failure`, and the restore goes on without the topic.
  *
- * A restore's invariants. enter_phase() in restore.c checks the first three, and the others are asserted where they apply:
- *  1. The phases follow each other in the order of enum restore_phase. No step begins after an error.
- *  2. Between two steps, no record waits to be sent.
- *  3. Topics are opened to clients only when each planned partition is complete. That is, its leader has reported all records on all
- *     replicas in the ISR, for the topic's present id. Or the topic no longer belongs to this restore, and isn't opened.
+ * A restore's invariants, which are asserted where they apply:
+ *  1. No step begins after an error, and no record waits to be sent between two steps.
+ *  2. Records are sent only while the partition's runs are loaded, and never for a topic that has failed.
+ *  3. A topic is opened only if it hasn't failed, and each of its partitions is complete. That is, the leader has reported all records
+ *     on all replicas in the ISR, for the topic's present id.
  *  4. While it plans, a restore asks the controller for no change.
  *  5. A leader gets only batches of the point, and in _schemas the record that follows them. No batch has a live producer's id.
  *  6. The controller gets a tiered partition only when its catalog, and so all its objects, are in the cluster's folder.
@@ -13,10 +14,11 @@
 #pragma once
 #include "base/check.h"
 #include "base/text/text.h"
+#include "bucket/audit/filter.h"
 #include "bucket/restore/restore.h"
 #include "bucket/restore/run_reader.h"
 #include "config/topic_config.h"
-#include "proto/schema/CreateAcls.h"
+#include "log/damage/ranges.h"
 #include "proto/schema/IncrementalAlterConfigs.h"
 #include "proto/schema/RestoreMetadata.h"
 #include "proto/schema/UpdateFeatures.h"
@@ -28,13 +30,17 @@ enum { RECORD_BYTES_MAX = 128 << 20 }; /* unpacked; Produce takes no larger batc
 enum { JOBS_MAX = 16 }; /* calls to the bucket at a time */
 
 struct restored_partition {
-    struct restored_topic *topic;
+    struct restored_topic *topic; /* NULL: it is a coordinator's */
     struct point_partition saved;
-    struct runs runs;
-    struct runs tiered_runs;          /* with skips_damaged: the intact ones of its catalog */
-    struct slice last_batch;          /* one record that follows the point's end; empty: none */
-    int64_t oldest_ms;                /* the latest timestamp of its first run; -1: unknown */
-    int64_t tiered_end, tiered_bytes; /* of its catalog; 0: it has none */
+    int index_in_point; /* -1: it was created during the cut, and is empty */
+    /* Only while runs.c has loaded them. */
+    struct runs runs;        /* in a cluster without tiered storage, they begin with the tiered ones */
+    struct runs tiered_runs; /* with skips_damaged: the intact ones of its catalog */
+    const char *lost_list;   /* names a lost page or catalog that may explain a hole */
+    struct ranges holes, tiered_holes; /* the offsets that the plan has given up in each of the two lists */
+    struct slice last_batch;           /* one record that follows the point's end; empty: none */
+    int64_t oldest_ms;                 /* the latest timestamp of its first run; -1: unknown */
+    int64_t tiered_end, tiered_bytes;  /* of its catalog; 0: it has none */
     /* In the cluster. */
     int32_t leader;
     int64_t next;
@@ -58,9 +64,28 @@ struct restored_topic {
     struct restored_partition *partitions;
     enum topic_state state;
     bool is_tiered;
-    bool is_planned; /* its partitions are in restore.partitions */
-    const char *_Atomic
-        failure; /* why this command gives it up; NULL: it doesn't. Downloads read it on their threads */
+    enum restore_wish wish;
+    bool is_planned;         /* this command fills it */
+    bool was_begun;          /* before this command */
+    bool has_old_epoch;      /* its leader epoch shows that some restore has created it */
+    bool has_holes;          /* the plan skips some of its records */
+    const char *lost_object; /* the plan has found that this object is missing; NULL: none is */
+    int64_t local_bytes, tiered_bytes;
+    /* Why this command gives it up; NULL: it doesn't. Downloads read it on their threads. */
+    const char *_Atomic failure;
+    enum err err; /* of that failure */
+};
+
+typedef struct IncrementalAlterConfigsRequest_AlterableConfig cluster_setting;
+
+struct topic_list {
+    VECTOR(struct restored_topic *);
+};
+struct partition_list {
+    VECTOR(struct restored_partition *);
+};
+struct record_list {
+    VECTOR(struct meta_record);
 };
 
 /* The committed offset of a consumer group, or the start offset of a share group. */
@@ -73,9 +98,6 @@ struct saved_offset {
     int64_t at;     /* of its record */
 };
 
-/* How far this process has come. The cluster's stage is another matter: a restore that continues has nothing to create. */
-enum restore_phase { PHASE_PLANNING, PHASE_PLANNED, PHASE_CREATING, PHASE_FILLING, PHASE_OPENING };
-
 struct restore {
     struct restore_options o;
     struct heap *heap;
@@ -83,7 +105,9 @@ struct restore {
     struct codec_cache *codecs;
     struct arena arena;
     struct arena scratch; /* requests and responses; each step may reset it */
-    enum restore_phase phase;
+    struct arena lists;   /* the runs that are loaded */
+    bool is_running;      /* the plan is made */
+    bool has_rival;
     enum err err;
     const char *why;
     struct restore_plan plan;
@@ -93,17 +117,23 @@ struct restore {
     /* The point. */
     struct bucket_call source;
     struct restore_point point;
-    struct runs *runs;
+    struct arena point_arena;
     struct free_list free_list;
     struct image *image;
-    struct slice label; /* the value of restore.point */
+    struct slice label;          /* the value of restore.point */
+    struct object_filter listed; /* the bucket's objects, once an audit has needed them */
+    bool needs_audit;            /* the plan has asked for only some objects, */
+    int sampled_objects;         /* namely so many */
 
     /* The cluster. */
     const char *cluster_id;
     int32_t n_brokers;
     VECTOR(int32_t) running_brokers;
     int64_t offsets_replicas, shares_replicas; /* that its coordinators' topics need */
-    enum restore_stage stage;
+    enum restore_stage stage;                  /* of this restore; that of one topic has none */
+    enum restore_stage planned_stage;          /* the plan has nothing for earlier stages */
+    enum restore_stage cluster_stage; /* of the restore of the whole cluster, which may be another one */
+    bool shares_point;                /* with that restore */
     struct slice begun_label, user;
     const char *bucket_url;
     struct slice topic_defaults;
@@ -111,15 +141,14 @@ struct restore {
     struct bucket *folder; /* NULL until a catalog is written */
 
     /* What is to be restored. */
-    VECTOR(struct restored_topic *) topics; /* by their saved names */
-    VECTOR(struct restored_partition *) partitions;
+    struct topic_list topics;         /* by their saved names */
+    struct topic_list watched;        /* those that restore_update_topics() asks for */
+    struct partition_list partitions; /* those that the current step works on */
     int32_t leader_epoch;
     VECTOR(struct saved_offset) offsets; /* by group, topic and partition */
     VECTOR(struct UpdateFeaturesRequest_FeatureUpdateKey) features;
-    VECTOR(struct IncrementalAlterConfigsRequest_AlterConfigsResource) settings;
-    VECTOR(struct RestoreMetadataRequest_DeadLetterQueue) dead_letter_queues;
-    VECTOR(struct CreateAclsRequest_AclCreation) acls;
-    VECTOR(struct RestoreMetadataRequest_Credential) credentials;
+    VECTOR(cluster_setting) settings;
+    struct record_list group_settings, access; /* `access` has the ACLs and the users */
 };
 
 static inline int at_most(int n, int max)
@@ -160,6 +189,8 @@ bool restore_fail_topic(struct restore *r, struct restored_topic *t, enum err er
 bool restore_check_read(struct restore *r, struct restored_topic *t, const struct bucket_call *c,
                         enum err err);
 void restore_note(struct restore *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Returns "a, b, c, d, e and 3 more". */
+const char *restore_list_names(struct restore *r, const struct topic_list *topics);
 void restore_begin_step(struct restore *r, const char *step, int64_t bytes);
 void restore_count_bytes(struct restore *r, int64_t bytes);
 void restore_run_jobs(struct restore *r, void (*work)(void *state, int i), void *state, int n);
@@ -204,25 +235,55 @@ void download_each_record(struct download *d, const struct batch_view *batch, re
 
 /* ---- the steps ---- */
 
+/* choice.c. It reads the point, or an earlier one, and adds the topics. */
+bool restore_choose_point(struct restore *r, const struct object_id *given);
+/* survey.c */
+struct point_losses {
+    const char *why;   /* names a lost object; NULL: none is lost */
+    int64_t oldest_ms; /* when the oldest lost pack was written; INT64_MAX: unknown */
+};
+/* Sets the partitions' sizes and ages. For one topic, it also looks for losses. */
+bool restore_survey_point(struct restore *r, struct point_losses *out);
+/* Sets the topics' `lost_object`. */
+bool restore_audit_point(struct restore *r, struct point_losses *out);
+/* space.c */
+bool restore_check_space(struct restore *r);
+/* runs.c */
+typedef bool (*slice_fn)(struct restore *r, void *arg);
+enum { SLICE_RUNS = 1 << 19 }; /* that are in memory at a time, unless one partition has more */
+int64_t restore_estimate_runs(const struct restore *r, const struct restored_partition *p);
+/* Calls `each` for a few of the partitions at a time, which are then in r->partitions, with all runs that can be read. */
+bool restore_read_slices(struct restore *r, struct partition_list all, slice_fn each, void *arg);
+/* The same without the runs that the plan has given up. Any other hole fails its topic. */
+bool restore_load_slices(struct restore *r, struct partition_list all, slice_fn each, void *arg);
+/* Adds the offsets that no run has to `holes`. */
+void restore_find_holes(struct restore *r, const struct runs *runs, struct offset_range all,
+                        struct ranges *holes);
 /* topics.c */
 struct restored_partition *restore_find_partitions(struct restore *r, const struct image_topic *saved);
+void restore_add_partitions(struct restore *r, struct restored_topic *t, struct partition_list *to);
 /* NULL: it isn't restored. */
 struct restored_topic *restore_find_topic(const struct restore *r, struct slice saved_name);
+void restore_list_topics(struct restore *r);
 bool restore_plan_topics(struct restore *r);
-bool restore_update_topics(struct restore *r); /* their states and leaders */
+bool restore_update_topics(struct restore *r); /* the states and leaders of r->watched */
+bool restore_change_topics(struct restore *r, struct topic_list topics, enum restore_action action);
+/* Fails the topics whose names are taken. Returns _schemas instead if that is empty and can still be replaced, or else NULL. */
+const struct restored_topic *restore_check_names(struct restore *r);
 bool restore_create_topics(struct restore *r);
-bool restore_mark_damaged_topics(struct restore *r);
-bool restore_open_topics(struct restore *r);
+/* fill.c */
+bool restore_fill_topics(struct restore *r);
 /* schemas.c */
 bool restore_plan_schemas(struct restore *r, struct restored_topic *t);
 /* False also after an error. */
 bool restore_is_empty_registry(struct restore *r, const struct restored_topic *t);
 bool restore_remove_empty_registry(struct restore *r, const struct restored_topic *t);
 /* losses.c */
-enum err restore_read_surviving_runs(struct restore *r);
-bool restore_find_losses(struct restore *r, struct restored_partition *const *v, int n);
+bool restore_find_losses(struct restore *r, struct partition_list all);
 /* saved_offsets.c, groups.c */
+extern const char *const GROUP_TOPICS[2];
 bool restore_plan_groups(struct restore *r);
+bool restore_read_groups(struct restore *r);
 void restore_note_busy_groups(struct restore *r);
 bool restore_commit_offsets(struct restore *r);
 /* settings.c */
@@ -230,16 +291,18 @@ bool restore_plan_features(struct restore *r);
 bool restore_plan_settings(struct restore *r);
 bool restore_apply_settings(struct restore *r);
 bool restore_apply_access(struct restore *r);
+bool restore_apply_quotas(struct restore *r);
 /* tiers.c */
 enum err restore_read_catalog(struct bucket_call *c, const struct point_partition *p, struct arena *a,
                               struct tier_catalog *out);
+void restore_adopt_tiers(struct restore *r);
 bool restore_plan_tiers(struct restore *r);
 bool restore_install_tiers(struct restore *r);
-/* To p->runs, if they become local records. */
-bool restore_add_tiered_runs(struct restore *r, struct restored_partition *p);
 /* begun_logs.c */
 bool restore_check_begun_logs(struct restore *r);
 /* records.c */
 void restore_queue_from_start(struct restore *r, struct restored_partition *p,
                               const struct batch_view *batch);
 bool restore_fill_partitions(struct restore *r);
+/* Asks the leaders, and sends no records. False also after an error. */
+bool restore_are_complete(struct restore *r);

@@ -1,60 +1,33 @@
 /* Finds what the bucket has lost of a point, for a restore that is to skip that. It reads all records once, so that the plan can name each
- * loss before anything changes. The other steps then see only lists of intact runs, with holes between them. */
+ * loss before anything changes. Each partition keeps only its holes, by which runs.c later leaves out the same runs. */
 #include "bucket/restore/internal.h"
-
-enum err restore_read_surviving_runs(struct restore *r)
-{
-    struct runs all = {0};
-
-    for (int i = 0; i < r->point.pages.n; i++) {
-        const enum err err = page_read(&r->source, &r->point.pages.v[i], &r->arena, &all);
-
-        if (err && !object_is_lost(err))
-            return err;
-        if (all.n > CHOSEN_RUNS_MAX)
-            return bucket_fail(&r->source, E_CORRUPT_MESSAGE, "the restore point has too many parts");
-    }
-    r->runs = point_assign_runs(&r->point, all, &r->arena);
-    return E_OK;
-}
 
 static void note_loss(struct restore *r, const struct restored_partition *p, int64_t first, int64_t end)
 {
     if (first >= end)
         return;
     r->plan.losses++;
+    if (p->topic)
+        p->topic->has_holes = true;
     restore_note(r, "%.*s-%d loses the offsets %lld to %lld.",
                  TEXT(image_topic_by_id(r->image, p->saved.topic)->name), p->saved.index, (long long)first,
                  (long long)end - 1);
 }
 
-static void add_runs(struct restore *r, struct runs *to, const struct runs *from)
-{
-    for (int i = 0; i < from->n; i++)
-        *vector_add(&r->arena, to) = from->v[i];
-}
-
 /* Without its catalog, a partition begins after its tiered records. */
-static void list_tiered_runs(struct restore *r, struct restored_partition *p)
+static void check_catalog(struct restore *r, struct restored_partition *p)
 {
     struct tier_catalog catalog;
-    struct runs page;
 
     arena_reset(&r->scratch);
-    enum err err = restore_read_catalog(&r->source, &p->saved, &r->scratch, &catalog);
+    const enum err err = restore_read_catalog(&r->source, &p->saved, &r->scratch, &catalog);
     if (object_is_lost(err)) {
         note_loss(r, p, p->saved.start, p->saved.runs_from);
         p->saved.start = p->saved.runs_from;
-        return;
+    } else if (restore_check_bucket(r, &r->source, err)) {
+        p->tiered_end = catalog.end;
+        p->tiered_bytes = tier_catalog_bytes(&catalog);
     }
-    for (int i = 0; i < catalog.pages.n && !err; i++) {
-        err = tier_page_read(&r->source, &catalog.pages.v[i], &r->scratch, &page);
-        err = object_is_lost(err) ? E_OK : err;
-        add_runs(r, &p->tiered_runs, &page);
-    }
-    add_runs(r, &p->tiered_runs, &catalog.tail);
-    p->tiered_end = catalog.end;
-    restore_check_bucket(r, &r->source, err);
 }
 
 static void mark_lost(struct run *run)
@@ -62,49 +35,47 @@ static void mark_lost(struct run *run)
     run->end = -1;
 }
 
-/* Also removes the runs below the start, which weren't read. */
-static void remove_lost_runs(struct runs *runs, int64_t start)
+/* The tier may have the first offsets of the other runs too, so a hole there loses nothing. */
+static void note_holes(struct restore *r, struct restored_partition *p)
 {
-    int n = 0;
-
-    for (int i = 0; i < runs->n; i++)
-        if (runs->v[i].end > start)
-            runs->v[n++] = runs->v[i];
-    runs->n = n;
+    restore_find_holes(r, &p->tiered_runs, (struct offset_range){p->saved.start, p->tiered_end},
+                       &p->tiered_holes);
+    restore_find_holes(r, &p->runs, (struct offset_range){p->saved.runs_from, p->saved.end}, &p->holes);
+    for (const struct offset_range *h = p->tiered_holes.v; h < p->tiered_holes.v + p->tiered_holes.n; h++)
+        note_loss(r, p, h->first, h->end);
+    for (const struct offset_range *h = p->holes.v; h < p->holes.v + p->holes.n; h++)
+        note_loss(r, p, h->first > p->tiered_end ? h->first : p->tiered_end, h->end);
 }
 
-static void note_holes(struct restore *r, const struct restored_partition *p, const struct runs *runs,
-                       int64_t next, int64_t end)
-{
-    for (int i = 0; i < runs->n; i++) {
-        note_loss(r, p, next, runs->v[i].first);
-        next = runs->v[i].end > next ? runs->v[i].end : next;
-    }
-    note_loss(r, p, next, end);
-}
-
-bool restore_find_losses(struct restore *r, struct restored_partition *const *v, int n)
+static bool check_slice(struct restore *r, void *arg)
 {
     struct download d = {.restore = r, .lose = mark_lost};
 
+    for (int i = 0; i < r->partitions.n; i++) {
+        struct restored_partition *p = r->partitions.v[i];
+
+        download_add(&d, p, &p->tiered_runs, p->saved.start);
+        download_add(&d, p, &p->runs, p->saved.start);
+    }
+    download_run(&d);
+    for (int i = 0; i < r->partitions.n && !r->err; i++)
+        note_holes(r, r->partitions.v[i]);
+    return !r->err;
+}
+
+bool restore_find_losses(struct restore *r, struct partition_list all)
+{
+    int64_t bytes = 0;
+
     if (!r->o.skips_damaged)
         return true;
-    for (int i = 0; i < n && !r->err; i++) {
-        if (has_catalog(v[i]))
-            list_tiered_runs(r, v[i]);
-        download_add(&d, v[i], &v[i]->tiered_runs, v[i]->saved.start);
-        download_add(&d, v[i], &v[i]->runs, v[i]->saved.start);
+    for (int i = 0; i < all.n && !r->err; i++) {
+        if (has_catalog(all.v[i]))
+            check_catalog(r, all.v[i]);
+        bytes += all.v[i]->saved.bytes + all.v[i]->tiered_bytes;
     }
-    restore_begin_step(r, "Looking for damage", d.reader.bytes);
-    download_run(&d);
+    restore_begin_step(r, "Looking for damage", bytes);
+    restore_read_slices(r, all, check_slice, NULL);
     r->progress.step = NULL;
-    for (int i = 0; i < n && !r->err; i++) {
-        struct restored_partition *p = v[i];
-
-        remove_lost_runs(&p->tiered_runs, p->saved.start);
-        remove_lost_runs(&p->runs, p->saved.start);
-        note_holes(r, p, &p->tiered_runs, p->saved.start, p->tiered_end);
-        note_holes(r, p, &p->runs, has_catalog(p) ? p->tiered_end : p->saved.start, p->saved.end);
-    }
     return !r->err;
 }

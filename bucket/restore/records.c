@@ -262,11 +262,9 @@ static bool send_missing_records(struct restore *r)
 
         p->queued_end = p->next > p->saved.start ? p->next : p->saved.start;
         p->is_behind = p->is_complete || (p->topic->is_tiered && p->next < p->tiered_end);
-        if (!p->is_behind && (p->topic->is_tiered || restore_add_tiered_runs(r, p)))
+        if (!p->is_behind)
             download_add(&d, p, &p->runs, p->queued_end);
     }
-    if (d.reader.n > 0)
-        restore_begin_step(r, "Restoring records", d.reader.bytes);
     if (!download_run(&d))
         return false;
     for (int i = 0; i < r->partitions.n; i++) {
@@ -291,13 +289,18 @@ static const struct restored_partition *find_incomplete(struct restore *r)
     return NULL;
 }
 
+bool restore_are_complete(struct restore *r)
+{
+    return !find_incomplete(r) && !r->err;
+}
+
 bool restore_fill_partitions(struct restore *r)
 {
     const struct refusal slow = {E_REQUEST_TIMED_OUT, .is_temporary = true,
                                  .text = "its replicas don't catch up; see `weir status`"};
     const struct restored_partition *p;
 
-    if (!restore_update_topics(r) || !find_incomplete(r) || !restore_install_tiers(r))
+    if (!find_incomplete(r) || !restore_install_tiers(r))
         return !r->err;
     r->stalled_since = 0;
     while ((p = find_incomplete(r)) && send_missing_records(r) && await_retry(r, p, slow))

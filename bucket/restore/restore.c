@@ -1,5 +1,4 @@
 /* Reads the point and the cluster, and runs the steps of a restore in their order. */
-#include "bucket/format/snapshot.h"
 #include "bucket/restore/internal.h"
 #include "metadata/acl_settings.h"
 #include "proto/schema/DescribeCluster.h"
@@ -22,6 +21,8 @@ struct restore *restore_new(const struct restore_options *options)
         r->o.new_name = r->o.topic;
     arena_init(&r->arena, heap, SIZE_MAX);
     arena_init(&r->scratch, heap, SIZE_MAX);
+    arena_init(&r->lists, heap, SIZE_MAX);
+    arena_init(&r->point_arena, heap, SIZE_MAX);
     free_list_init(&r->free_list, heap);
     io_random(options->io, &r->seed, sizeof(r->seed));
     r->codecs = codec_cache_new(heap);
@@ -30,14 +31,16 @@ struct restore *restore_new(const struct restore_options *options)
 
 void restore_drop(struct restore *r)
 {
-    for (int i = 0; i < r->partitions.n; i++)
-        bytes_drop(&r->partitions.v[i]->queue);
+    if (r->listed.bits)
+        object_filter_drop(&r->listed);
     if (r->folder)
         bucket_close(r->folder);
     if (r->image)
         image_unref(r->image, &r->free_list);
     free_list_drain(&r->free_list);
     codec_cache_drop(r->codecs);
+    arena_drop(&r->point_arena);
+    arena_drop(&r->lists);
     arena_drop(&r->scratch);
     arena_drop(&r->arena);
     heap_free(r->heap, r);
@@ -48,16 +51,9 @@ const char *restore_why(const struct restore *r)
     return r->why;
 }
 
-/* Call it before each step. It asserts the invariants 1 to 3 of internal.h. */
-static void enter_phase(struct restore *r, enum restore_phase phase)
+bool restore_has_rival(const struct restore *r)
 {
-    ASSERT(!r->err && phase >= r->phase);
-    ASSERT(phase != PHASE_OPENING || r->phase == PHASE_FILLING);
-    for (int i = 0; i < r->partitions.n; i++) {
-        ASSERT(r->partitions.v[i]->queue.len == 0);
-        ASSERT(phase != PHASE_OPENING || r->partitions.v[i]->is_complete);
-    }
-    r->phase = phase;
+    return r->has_rival;
 }
 
 /* ---- the cluster ---- */
@@ -135,11 +131,11 @@ static bool read_brokers(struct restore *r)
 /* A broker that can't restore would let clients into the topics. One that doesn't respond is no reason to wait. */
 static bool check_broker_versions(struct restore *r)
 {
-    const struct RestoreRecordsRequest in = {0};
+    const struct RestoreMetadataRequest in = {.point = SLICE("")};
     struct client_call call;
 
     for (int i = 0; i < r->running_brokers.n; i++) {
-        restore_init_call(r, &call, client_node(r->running_brokers.v[i]), API_RestoreRecords, &in);
+        restore_init_call(r, &call, client_node(r->running_brokers.v[i]), API_RestoreMetadata, &in);
         r->o.host.send(r->o.host.arg, &call, 1);
         if (call.err == E_UNSUPPORTED_VERSION)
             return restore_fail(r, call.err,
@@ -191,28 +187,113 @@ enum err restore_find_begun(struct restore *r, struct restore_begun *out)
 
 /* ---- the plan ---- */
 
-static bool read_point(struct restore *r, const struct object_id *id)
-{
-    enum err err = point_read(&r->source, id, &r->arena, &r->point);
-
-    if (!err)
-        err = bucket_snapshot_read(&r->source, &r->point.snapshot, &r->free_list, &r->image);
-    if (!err)
-        err = r->o.skips_damaged ? restore_read_surviving_runs(r)
-                                 : point_read_runs(&r->source, &r->point, NULL, 0, &r->arena, &r->runs);
-    if (!err)
-        r->label = make_label(r);
-    return restore_check_bucket(r, &r->source, err);
-}
-
+/* For a whole cluster, restore_ask_controller() compares the points. */
 static bool check_same_point(struct restore *r)
 {
-    if (r->begun_label.len == 0 || slice_eq(r->begun_label, r->label))
-        return true;
-    return restore_fail(
-        r, E_INVALID_REQUEST, "This restore has begun with another point: %.*s. To begin anew, delete %s.",
-        TEXT(r->begun_label),
-        r->o.topic ? "the topic" : "its topics and the cluster-wide setting " SETTING_RESTORE_PROGRESS);
+    if (r->o.topic && r->plan.has_begun && !slice_eq(r->begun_label, r->label))
+        return restore_fail(
+            r, E_INVALID_REQUEST,
+            "This restore has begun with another point: %.*s. To begin anew, delete the topic.",
+            TEXT(r->begun_label));
+    if (!restore_ask_controller(r, (struct RestoreMetadataRequest){0}))
+        return false;
+    if (r->o.topic && r->shares_point && r->cluster_stage < RESTORE_OPENING)
+        return restore_fail(r, E_INVALID_REQUEST,
+                            "The restore of the whole cluster hasn't brought back the ACLs yet. Use "
+                            "--include in place of --topic.");
+    return true;
+}
+
+static bool is_chosen(const struct restored_topic *t)
+{
+    return t->wish <= RESTORE_WANTED;
+}
+
+/* Returns the way on for the topics that fail. */
+static const char *advise(struct restore *r, const struct topic_list *failed)
+{
+    bool has_loss = false, has_closed = false, has_other = false;
+    const char *point = arena_printf(&r->arena, "--cluster-id %.*s --point", TEXT(r->point.cluster_id));
+
+    for (int i = 0; i < failed->n; i++) {
+        const struct restored_topic *t = failed->v[i];
+
+        has_loss |= object_is_lost(t->err) || t->lost_object;
+        *(t->state == TOPIC_RESTORING || t->lost_object ? &has_closed : &has_other) = true;
+    }
+    if (r->o.topic)
+        return has_loss ? " Put the object back if the bucket keeps versions. Otherwise, --skip-damaged "
+                          "names the records that are lost, "
+                          "and restores all others; or try an older point with --point."
+                        : "";
+    return arena_printf(
+        &r->arena, "%s%s%s%s",
+        has_closed ? " A topic that fails stays closed. Remove the cause, and run the same command again."
+                   : "",
+        has_loss ? " If a lost object can't be put back, `--skip-damaged --include TOPIC` restores the "
+                   "topic's other records."
+                 : "",
+        has_closed ? arena_printf(&r->arena,
+                                  " Or delete the topic, to give it up or to take it from an older point "
+                                  "with `--topic TOPIC %s NUMBER`.",
+                                  point)
+                   : "",
+        has_other ? arena_printf(&r->arena,
+                                 " A topic that wasn't created comes back with `--topic TOPIC %s %u`, under "
+                                 "another name with --as.",
+                                 point, point_number(&r->point.id))
+                  : "");
+}
+
+/* Makes one error of the topics' failures. */
+static bool check_topics(struct restore *r)
+{
+    struct bytes text = {.heap = r->heap};
+    struct topic_list failed = {0};
+
+    for (int i = 0; i < r->topics.n && !r->err; i++)
+        if (is_chosen(r->topics.v[i]) && r->topics.v[i]->failure)
+            *vector_add(&r->arena, &failed) = r->topics.v[i];
+    r->plan.failing_topics = failed.n;
+    if (failed.n == 0)
+        return !r->err;
+    if (r->o.topic) {
+        bytes_printf(&text, "%s%s", failed.v[0]->failure, advise(r, &failed));
+    } else {
+        const char *advice = advise(r, &failed);
+
+        bytes_printf(&text, "%d %s failed:\n", failed.n, failed.n == 1 ? "topic has" : "topics have");
+        for (int i = 0; i < failed.n; i++)
+            bytes_printf(&text, "  %.*s: %s\n", TEXT(failed.v[i]->wanted.name), failed.v[i]->failure);
+        bytes_printf(&text, "%s", advice + (advice[0] == ' '));
+    }
+    r->err = failed.v[0]->err;
+    r->why = arena_str(&r->arena, bytes_slice(&text));
+    bytes_drop(&text);
+    return false;
+}
+
+static void note_failing_topics(struct restore *r)
+{
+    struct topic_list failing = {0};
+    int taken_names = 0;
+
+    for (int i = 0; i < r->topics.n; i++) {
+        struct restored_topic *t = r->topics.v[i];
+
+        taken_names += t->err == E_TOPIC_ALREADY_EXISTS;
+        if (!is_chosen(t) || !(t->failure || (t->is_planned && t->lost_object)))
+            continue;
+        *vector_add(&r->arena, &failing) = t;
+        restore_note(r, "The topic %.*s will fail%s: %s", TEXT(t->wanted.name),
+                     t->failure ? "" : ", unless it has those records already", t->failure ?: t->lost_object);
+    }
+    r->plan.failing_topics = failing.n;
+    if (failing.n > 0 && taken_names == r->topics.n &&
+        r->stage == RESTORE_NOT_BEGUN) /* it may be the wrong cluster */
+        restore_fail(r, E_TOPIC_ALREADY_EXISTS, "%s The cluster has all other topics of the point too.", failing.v[0]->failure);
+    else if (failing.n > 0)
+        restore_note(r, "The other topics are restored.%s", advise(r, &failing));
 }
 
 enum err restore_make_plan(struct restore *r, struct bucket *source, const struct object_id *point,
@@ -220,58 +301,129 @@ enum err restore_make_plan(struct restore *r, struct bucket *source, const struc
 {
     *out = &r->plan;
     r->source.bucket = source;
-    if (!read_cluster(r) || !read_point(r, point) || !check_same_point(r))
+    if (!read_cluster(r))
         return r->err;
     r->plan.has_begun = r->begun_label.len > 0;
+    if (!restore_choose_point(r, point))
+        return r->err;
+    r->label = make_label(r);
+    if (!check_same_point(r))
+        return r->err;
+    r->planned_stage = r->stage;
     r->plan.is_finished = r->stage == RESTORE_FINISHED;
-    if (!r->plan.is_finished && restore_plan_features(r) && restore_plan_topics(r) &&
-        (r->o.topic || restore_plan_settings(r)) && r->stage <= RESTORE_CREATING)
-        restore_plan_groups(r);
-    if (!r->err)
-        enter_phase(r, PHASE_PLANNED);
+    if (r->plan.is_finished || !restore_plan_features(r) || !restore_plan_topics(r) ||
+        !(r->o.topic ? check_topics(r) : restore_plan_settings(r)) ||
+        (r->stage <= RESTORE_CREATING && !restore_plan_groups(r)) || !restore_check_space(r))
+        return r->err;
+    note_failing_topics(r);
     return r->err;
 }
 
 /* ---- the run ---- */
+
+/* The plan for one topic leaves out what takes many requests. */
+static bool complete_plan(struct restore *r)
+{
+    struct point_losses losses;
+
+    if (r->needs_audit && !r->plan.has_begun) {
+        restore_begin_step(r, "Checking that all objects exist", 0);
+        if (restore_audit_point(r, &losses) && losses.why)
+            restore_fail_topic(r, r->topics.v[0], E_NOENT, "%s.", losses.why);
+    }
+    return check_topics(r) && (r->plan.groups >= 0 || restore_read_groups(r));
+}
 
 static bool raise_stage(struct restore *r, enum restore_stage stage)
 {
     return restore_ask_controller(r, (struct RestoreMetadataRequest){.stage = (int8_t)stage});
 }
 
-enum err restore_run(struct restore *r)
+/* Another command may have ended the stage meanwhile. The ACLs or the clients that it has let in then refuse this command's
+ * repetition of the stage, and that is no error. */
+static bool is_overtaken(struct restore *r, enum restore_stage stage)
 {
-    /* Offsets come before records: a consumer that starts meanwhile then finds them, and waits.
-     * ACLs and quotas come last, because they may also limit the user who restores. */
-    static const struct {
-        enum restore_phase phase;
-        bool (*run)(struct restore *r);
-    } steps[] = {{PHASE_CREATING, restore_apply_settings}, {PHASE_CREATING, restore_create_topics},
-                 {PHASE_CREATING, restore_commit_offsets}, {PHASE_FILLING, restore_mark_damaged_topics},
-                 {PHASE_FILLING, restore_fill_partitions}, {PHASE_FILLING, restore_apply_access},
-                 {PHASE_OPENING, restore_open_topics}};
+    const enum err err = r->err;
+    const char *why = r->why;
 
-    ASSERT(r->phase == PHASE_PLANNED);
-    if (!restore_check_begun_logs(r))
-        return r->err;
-    for (size_t i = 0; i < sizeof(steps) / sizeof(*steps); i++) {
-        const enum restore_stage stage =
-            steps[i].phase == PHASE_CREATING ? RESTORE_CREATING : RESTORE_FILLING;
+    if (r->o.topic || stage == RESTORE_OPENING || restore_refusal_of(err).is_temporary)
+        return false;
+    r->err = E_OK;
+    if (raise_stage(r, stage) && r->stage > stage)
+        return true;
+    r->err = err;
+    r->why = why;
+    return false;
+}
 
-        enter_phase(r, steps[i].phase);
-        r->stalled_since = 0;
-        if (!raise_stage(r, stage))
-            return r->err;
-        if (r->stage == RESTORE_FINISHED) /* by another tool */
-            break;
-        if (r->stage <= stage && !steps[i].run(r))
-            return r->err;
+/* Each command looks after it has opened its own last topic, so one of them finds that none is closed. */
+static bool end_if_all_are_open(struct restore *r)
+{
+    struct topic_list closed = {0}, missing = {0}, left = {0};
+
+    r->watched = r->topics;
+    if (!restore_update_topics(r))
+        return false;
+    for (int i = 0; i < r->topics.n; i++) {
+        struct restored_topic *t = r->topics.v[i];
+
+        if (t->state == TOPIC_RESTORING)
+            *vector_add(&r->arena, &closed) = t;
+        if (t->state != TOPIC_OTHER && !(is_chosen(t) && t->failure))
+            *vector_add(&r->arena, t->state == TOPIC_MISSING ? &missing : &left) = t;
     }
-    raise_stage(r, RESTORE_FINISHED);
+    r->plan.closed_topics = closed.n;
+    if (missing.n > 0)
+        restore_note(r, "These topics were deleted during the restore, or couldn't be created: %s.",
+                     restore_list_names(r, &missing));
+    if (left.n > 0)
+        restore_note(r,
+                     "These topics are still closed: %s. Unless another command is at work on them, run "
+                     "`weir restore` again for them, or "
+                     "delete them first to give them up.",
+                     restore_list_names(r, &left));
+    return closed.n > 0 || (restore_apply_quotas(r) && raise_stage(r, RESTORE_FINISHED));
+}
+
+static void note_next_steps(struct restore *r)
+{
+    if (r->o.topic && r->cluster_stage == RESTORE_OPENING)
+        restore_note(r, "The restore of the whole cluster isn't finished. `weir restore` without --topic "
+                        "continues or ends it.");
     if (r->plan.tiered_bytes > 0 && !slice_is(r->point.cluster_id, r->cluster_id))
         restore_note(r,
                      "The copies of tiered records weren't read. Keep the old folder until `weir backup "
                      "verify --cluster-id %s` has passed for a point after this restore.",
                      r->cluster_id);
+}
+
+enum err restore_run(struct restore *r)
+{
+    /* Offsets come before records: a consumer that starts meanwhile then finds them, and waits. They also come before the ACLs, after
+     * which the user who restores needs rights only on the cluster. Quotas come last, because they may slow that user down. */
+    static const struct {
+        enum restore_stage stage;
+        bool (*run)(struct restore *r);
+    } steps[] = {{RESTORE_CREATING, restore_apply_settings}, {RESTORE_CREATING, restore_create_topics},
+                 {RESTORE_CREATING, restore_commit_offsets}, {RESTORE_SECURING, restore_apply_access},
+                 {RESTORE_OPENING, restore_fill_topics},     {RESTORE_OPENING, end_if_all_are_open}};
+
+    ASSERT(r->image && !r->err && !r->is_running);
+    r->is_running = true;
+    if (r->o.topic && !complete_plan(r))
+        return r->err;
+    for (size_t i = 0; i < sizeof(steps) / sizeof(*steps); i++) {
+        const enum restore_stage stage = steps[i].stage;
+
+        ASSERT(!r->err && r->partitions.n == 0); /* invariant 1 */
+        r->stalled_since = 0;
+        if (stage < r->planned_stage)
+            continue;
+        if (!raise_stage(r, stage) || (r->stage <= stage && !steps[i].run(r) && !is_overtaken(r, stage)))
+            return r->err;
+    }
+    r->plan.has_ended = true;
+    note_next_steps(r);
+    check_topics(r);
     return r->err;
 }

@@ -12,6 +12,9 @@
 #define OFFSETS_TOPIC "__consumer_offsets"
 #define SHARES_TOPIC  "__share_group_state"
 
+const char *const GROUP_TOPICS[2] = {OFFSETS_TOPIC, SHARES_TOPIC};
+enum { PLANNED_RUNS_MAX = 100 }; /* that the plan for one topic reads */
+
 struct transaction {
     int64_t key[2]; /* producer id, and partition of the internal topic */
     struct arena arena;
@@ -134,9 +137,9 @@ static void replay_record(struct download *d, const struct batch_view *batch, co
                                                                                           record, &o) ||
         !o.topic || o.partition < 0 || o.partition >= o.topic->wanted.num_partitions)
         return;
-    /* With backup.enable=false the point may have an older end. The group must not skip what is written there next. */
+    /* In a partial point, or with backup.enable=false, a partition may have an older end. The group must not skip what is written there next. */
     const struct point_partition *saved = &o.topic->partitions[o.partition].saved;
-    if (saved->start == saved->end && o.offset > saved->end)
+    if (o.offset > saved->end)
         o.offset = saved->end;
     o.at = record->offset;
     if (batch->attributes & BATCH_TRANSACTIONAL) {
@@ -160,24 +163,32 @@ static void replay_batch(struct download *d, struct restored_partition *p, struc
         end_transaction(x, open_transaction(x, batch->producer_id), marker_read(batch, &m) && m.commit);
 }
 
+static bool replay_slice(struct restore *r, void *replay)
+{
+    struct download *d = &((struct replay *)replay)->download;
+
+    *d = (struct download){.restore = r, .take = replay_batch};
+    for (int i = 0; i < r->partitions.n; i++)
+        download_add(d, r->partitions.v[i], &r->partitions.v[i]->runs, 0);
+    return download_run(d);
+}
+
 static bool replay_topic(struct restore *r, const char *name)
 {
     const struct image_topic *saved = image_topic_by_name(r->image, SLICE(name));
-    struct replay x = {.download = {.restore = r, .take = replay_batch}, .topic = name};
+    struct replay x = {.download.restore = r, .topic = name};
 
     if (!saved)
         return true;
     struct restored_partition *partitions = restore_find_partitions(r, saved);
-    VECTOR(struct restored_partition *) all = {0};
+    struct partition_list all = {0};
     for (uint32_t i = 0; i < saved->partitions.count; i++)
         *vector_add(&r->arena, &all) = &partitions[i];
-    if (!restore_find_losses(r, all.v, all.n))
+    if (!restore_find_losses(r, all))
         return false;
     map_init(&x.offsets, r->heap, r->seed);
     map_init(&x.transactions, r->heap, r->seed);
-    for (int i = 0; i < all.n; i++)
-        download_add(&x.download, all.v[i], &all.v[i]->runs, 0);
-    download_run(&x.download);
+    restore_load_slices(r, all, replay_slice, &x);
     map_each (struct transaction, t, &x.transactions)
         end_transaction(&x, t, false);
     map_each (struct saved_offset, o, &x.offsets) {
@@ -209,12 +220,9 @@ static bool check_brokers(struct restore *r, enum config_id setting, int64_t rep
                         (int)replicas, r->n_brokers, config_row(setting)->name);
 }
 
-bool restore_plan_groups(struct restore *r)
+bool restore_read_groups(struct restore *r)
 {
-    if (r->o.skips_groups) {
-        restore_note(r, "The groups' offsets are left out.");
-        return true;
-    }
+    r->plan.groups = 0;
     if (!replay_topic(r, OFFSETS_TOPIC) || !replay_topic(r, SHARES_TOPIC))
         return false;
     if (r->offsets.n == 0)
@@ -226,4 +234,26 @@ bool restore_plan_groups(struct restore *r)
     return check_brokers(r, C_offsets_topic_replication_factor, r->offsets_replicas) &&
            (!r->offsets.v[r->offsets.n - 1].is_share ||
             check_brokers(r, C_share_coordinator_state_topic_replication_factor, r->shares_replicas));
+}
+
+static int64_t count_runs(const struct restore *r, const char *name)
+{
+    const struct image_topic *saved = image_topic_by_name(r->image, SLICE(name));
+    int64_t n = 0;
+
+    for (int i = 0; saved && i < r->point.partitions.n; i++)
+        n += uuid_eq(r->point.partitions.v[i].topic, saved->id) ? r->point.partitions.v[i].n_runs : 0;
+    return n;
+}
+
+bool restore_plan_groups(struct restore *r)
+{
+    if (r->o.skips_groups)
+        restore_note(r, "The groups' offsets are left out.");
+    else if (r->o.topic && !r->o.skips_damaged &&
+             count_runs(r, OFFSETS_TOPIC) + count_runs(r, SHARES_TOPIC) > PLANNED_RUNS_MAX)
+        r->plan.groups = -1;
+    else
+        restore_read_groups(r);
+    return !r->err;
 }

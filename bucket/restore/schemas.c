@@ -53,15 +53,15 @@ static void add_gap_record(struct restore *r, struct restored_partition *p, cons
     bytes_drop(&value);
 }
 
-bool restore_plan_schemas(struct restore *r, struct restored_topic *t)
+static bool plan_gap(struct restore *r, void *partition)
 {
     struct registry_reader reader = {.download = {.restore = r, .take = take_batch},
                                      .ownership.heap = r->heap};
-    struct restored_partition *p = &t->partitions[0];
+    struct restored_partition *p = partition;
     const struct doc *old = NULL;
     int64_t last_id;
 
-    if (!slice_is(t->wanted.name, REGISTRY_TOPIC) || p->runs.n == 0)
+    if (p->runs.n == 0)
         return true;
     download_add(&reader.download, p, &p->runs, p->runs.v[p->runs.n - 1].end - 1);
     if (download_run(&reader.download) && reader.ownership.len > 0) {
@@ -73,12 +73,19 @@ bool restore_plan_schemas(struct restore *r, struct restored_topic *t)
         add_gap_record(r, p, old, last_id + ID_GAP);
         restore_note(r, "Schemas keep their ids. New ones get ids above %lld.",
                      (long long)(last_id + ID_GAP));
-    } else {
+    } else if (!has_failed(p->topic)) {
         restore_note(r,
                      "Another registry has written " REGISTRY_TOPIC ", so its ids continue without a gap.");
     }
     bytes_drop(&reader.ownership);
     return !r->err;
+}
+
+bool restore_plan_schemas(struct restore *r, struct restored_topic *t)
+{
+    return !slice_is(t->wanted.name, REGISTRY_TOPIC) ||
+           restore_load_slices(r, (struct partition_list){.v = &t->partitions, .n = 1}, plan_gap,
+                               t->partitions);
 }
 
 /* ---- the new cluster's own _schemas ---- */

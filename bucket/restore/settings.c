@@ -5,15 +5,13 @@
 #include "metadata/kinds/tiers.h"
 #include "proto/records/AccessControlEntryRecord.h"
 #include "proto/records/UserScramCredentialRecord.h"
-#include "proto/schema/AlterClientQuotas.h"
 #include "proto/schema/ApiVersions.h"
-#include "proto/schema/CreateAcls.h"
 #include "proto/schema/DescribeUserScramCredentials.h"
 #include "proto/schema/IncrementalAlterConfigs.h"
 #include "proto/schema/RestoreMetadata.h"
 #include "proto/schema/UpdateFeatures.h"
 
-enum { FEATURE_UPGRADE = 1, TIMEOUT_MS = 30000 };
+enum { FEATURE_UPGRADE = 1, TIMEOUT_MS = 30000, REQUEST_BYTES = 256 << 10 };
 
 /* ---- features ---- */
 
@@ -95,37 +93,30 @@ static struct slice adapt_broker_setting(struct restore *r, const struct image_c
     return c->value;
 }
 
-/* A resource's settings go in one request, because they are checked together. */
 static void plan_configs(struct restore *r)
 {
-    typedef struct IncrementalAlterConfigsRequest_AlterableConfig entry;
-    entry *next = arena_alloc(&r->arena, (r->image->configs.count + 1) * sizeof(*next));
-    struct IncrementalAlterConfigsRequest_AlterConfigsResource *last = NULL;
     struct image_configs it = image_configs_from(r->image, CONFIG_BROKER);
 
     for (const struct image_config *c; (c = image_configs_next(&it));) {
-        const struct slice value = c->type == CONFIG_BROKER ? adapt_broker_setting(r, c) : c->value;
+        const struct slice value = c->type == CONFIG_BROKER ? adapt_broker_setting(r, c) : SLICE_NULL;
 
-        if (!value.p)
-            continue;
-        r->plan.settings++;
-        if (c->type == CONFIG_GROUP && slice_is(c->name, SETTING_DEAD_LETTERS) && slice_trim(value).len > 0) {
-            *vector_add(&r->arena, &r->dead_letter_queues) =
-                (struct RestoreMetadataRequest_DeadLetterQueue){c->resource, slice_trim(value), c->owner};
-            continue;
-        }
-        if (!last || last->resource_type != c->type || !slice_eq(last->resource_name, c->resource)) {
-            last = vector_add(&r->arena, &r->settings);
-            last->resource_type = c->type;
-            last->resource_name = c->resource.len ? c->resource : SLICE("");
-            last->configs.v = next;
-        }
-        *next++ = (entry){.name = c->name, .value = value};
-        last->configs.n++;
+        if (value.p)
+            *vector_add(&r->arena, &r->settings) = (cluster_setting){.name = c->name, .value = value};
+        if (c->type == CONFIG_GROUP ||
+            c->type == CONFIG_CLIENT_METRICS) /* dead letters are written with the owner's rights */
+            *vector_add(&r->arena, &r->group_settings) =
+                (struct meta_record){.type = RECORD_CONFIG,
+                                     .config = {.resource_type = c->type,
+                                                .resource_name = c->resource,
+                                                .name = c->name,
+                                                .value = c->value,
+                                                .owner = c->owner.len ? c->owner : SLICE_NULL}};
     }
+    r->plan.settings = r->settings.n + r->group_settings.n;
 }
 
-/* A denial takes rights away, and so does any ACL where everyone is allowed without one. If the user who restores is in super.users, the
+/* Once the ACLs are back, the restore needs rights only on the cluster. So the user keeps all that it needs if no ACL takes one of those
+ * away. A denial takes rights away, and so does any ACL where everyone is allowed without one. If the user who restores is in super.users, the
  * nodes are taken to be there too. */
 static bool may_lock_out(const struct restore *r, const struct AccessControlEntryRecord *a)
 {
@@ -149,11 +140,9 @@ static void plan_acls(struct restore *r, enum acl_permission permission)
                          acl_permission_name(permission), TEXT(a->principal),
                          acl_operation_name(a->operation));
         else
-            *vector_add(&r->arena, &r->acls) = (struct CreateAclsRequest_AclCreation){
-                a->resource_type, a->resource_name, a->pattern_type,   a->principal,
-                a->host,          a->operation,     a->permission_type};
+            *vector_add(&r->arena, &r->access) = (struct meta_record){.type = RECORD_ACL, .acl = *a};
     }
-    r->plan.acls = r->acls.n;
+    r->plan.acls = r->access.n;
 }
 
 static bool has_user(const struct DescribeUserScramCredentialsResponse *users, struct slice name)
@@ -177,8 +166,7 @@ static bool plan_users(struct restore *r)
         const struct UserScramCredentialRecord *c = &saved->scram;
 
         if (!has_user(users, c->name)) {
-            *vector_add(&r->arena, &r->credentials) = (struct RestoreMetadataRequest_Credential){
-                c->name, c->mechanism, c->iterations, c->salt, c->stored_key, c->server_key};
+            *vector_add(&r->arena, &r->access) = (struct meta_record){.type = RECORD_SCRAM, .scram = *c};
             r->plan.users += !slice_eq(c->name, last);
         } else if (!slice_eq(c->name, last) && !r->plan.has_begun) {
             restore_note(r, "The user %.*s exists in this cluster, and keeps its new password.",
@@ -190,6 +178,9 @@ static bool plan_users(struct restore *r)
 
 bool restore_plan_settings(struct restore *r)
 {
+    r->plan.quotas = (int)r->image->quotas.count;
+    if (r->stage > RESTORE_SECURING)
+        return true;
     if (r->stage <= RESTORE_CREATING)
         plan_configs(r);
     if (r->has_authorizer) { /* in this order, nobody has more rights halfway than at the end */
@@ -201,25 +192,77 @@ bool restore_plan_settings(struct restore *r)
     }
     if (r->image->tokens.count > 0)
         restore_note(r, "Delegation tokens are left out.");
-    r->plan.quotas = (int)r->image->quotas.count;
     return plan_users(r);
 }
 
 /* ---- the changes ---- */
 
-/* A group's settings may be beyond the limits in the new brokers' files. That is no reason to withhold the records. */
-static bool alter_configs(struct restore *r,
-                          struct IncrementalAlterConfigsRequest_AlterConfigsResource *resource)
+/* A user's two credentials stay in one request. */
+static bool may_end_request_before(const struct record_list *records, int i)
 {
-    const struct IncrementalAlterConfigsResponse *out = restore_ask(
-        r, API_IncrementalAlterConfigs, &(struct IncrementalAlterConfigsRequest){.resources = {resource, 1}},
-        resource->resource_type == CONFIG_BROKER ? E_OK : E_INVALID_CONFIG);
+    const struct meta_record *v = records->v;
 
-    if (out && out->responses.n > 0 && out->responses.v->error_code)
-        restore_note(r, "The settings of %.*s are left out. %s", TEXT(resource->resource_name),
-                     arena_str(&r->scratch, out->responses.v->error_message));
-    arena_reset(&r->scratch);
-    return out;
+    return v[i].type != RECORD_SCRAM || v[i - 1].type != RECORD_SCRAM ||
+           !slice_eq(v[i].scram.name, v[i - 1].scram.name);
+}
+
+static bool send_records(struct restore *r, const struct record_list *records, enum restore_stage stage)
+{
+    struct bytes encoded = {.heap = r->heap};
+
+    for (int at = 0; at < records->n && !r->err;) {
+        struct RestoreMetadataRequest in = {.stage = (int8_t)stage};
+        size_t bytes = 0;
+
+        arena_reset(&r->scratch);
+        in.records.v = proto_new(&RestoreMetadataRequest_Record_type, &r->scratch, RESTORE_ITEMS_MAX);
+        for (; at < records->n && in.records.n < RESTORE_ITEMS_MAX; at++) {
+            if ((bytes >= REQUEST_BYTES || in.records.n == RESTORE_ITEMS_MAX - 1) &&
+                may_end_request_before(records, at))
+                break;
+            encoded.len = 0;
+            record_encode(&records->v[at], &encoded);
+            in.records.v[in.records.n++].encoded = arena_copy(&r->scratch, bytes_slice(&encoded));
+            bytes += encoded.len;
+        }
+        restore_ask_controller(r, in);
+    }
+    bytes_drop(&encoded);
+    return !r->err;
+}
+
+/* Returns the error of a refusal. */
+static struct refusal alter_cluster(struct restore *r, cluster_setting *v, int n)
+{
+    struct IncrementalAlterConfigsRequest_AlterConfigsResource cluster = {
+        .resource_type = CONFIG_BROKER, .resource_name = SLICE(""), .configs = {v, n}};
+    const struct IncrementalAlterConfigsRequest in = {.resources = {&cluster, 1}};
+    struct client_call call;
+    struct refusal why;
+
+    do {
+        restore_init_call(r, &call, client_any(), API_IncrementalAlterConfigs, &in);
+        r->o.host.send(r->o.host.arg, &call, 1);
+        why = restore_refusal(r, &call);
+    } while (why.err && why.err != E_INVALID_REQUEST && why.err != E_INVALID_CONFIG &&
+             restore_await_retry(r, "The cluster-wide settings can't be changed", why));
+    r->stalled_since = 0;
+    return why;
+}
+
+/* These settings must agree with the new brokers' files, or a broker wouldn't start again. They are checked together, so they are
+ * first tried together. Leaving out one of them is no reason to withhold the records. */
+static void apply_cluster_settings(struct restore *r)
+{
+    if (r->settings.n == 0 || !alter_cluster(r, r->settings.v, r->settings.n).err)
+        return;
+    for (int i = 0; i < r->settings.n && !r->err; i++) {
+        const struct refusal why = alter_cluster(r, &r->settings.v[i], 1);
+
+        if (why.err)
+            restore_note(r, "The cluster-wide setting %.*s is left out: %s", TEXT(r->settings.v[i].name),
+                         why.text);
+    }
 }
 
 bool restore_apply_settings(struct restore *r)
@@ -232,72 +275,28 @@ bool restore_apply_settings(struct restore *r)
                     &(struct UpdateFeaturesRequest){.timeout_ms = TIMEOUT_MS,
                                                     .feature_updates = {r->features.v, r->features.n}},
                     E_OK);
-    for (int i = 0; i < r->settings.n && !r->err; i++)
-        alter_configs(r, &r->settings.v[i]);
-    for (int i = 0; i < r->dead_letter_queues.n && !r->err; i += RESTORE_ITEMS_MAX)
-        restore_ask_controller(
-            r, (struct RestoreMetadataRequest){
-                   .stage = RESTORE_CREATING,
-                   .dead_letter_queues = {r->dead_letter_queues.v + i,
-                                          at_most(r->dead_letter_queues.n - i, RESTORE_ITEMS_MAX)}});
-    return !r->err;
-}
-
-static void begin_quota_entry(struct AlterClientQuotasRequest_EntryData *e, const struct record_quota *q,
-                              struct arena *a)
-{
-    e->entity.v = proto_new(&AlterClientQuotasRequest_EntityData_type, a, QUOTA_ENTITIES);
-    for (enum quota_entity k = 0; k < QUOTA_ENTITIES; k++)
-        if (q->of[k].how != QUOTA_ANY)
-            e->entity.v[e->entity.n++] = (struct AlterClientQuotasRequest_EntityData){
-                SLICE(quota_entity_name(k)), q->of[k].how == QUOTA_NAMED ? q->of[k].name : SLICE_NULL};
-}
-
-static void alter_quotas(struct restore *r)
-{
-    struct image_quotas it = image_quotas_all(r->image);
-    const struct image_quota *q = image_quotas_next(&it);
-
-    while (q && !r->err) {
-        struct AlterClientQuotasRequest in = {
-            .entries.v = proto_new(&AlterClientQuotasRequest_EntryData_type, &r->scratch, RESTORE_ITEMS_MAX)};
-        struct AlterClientQuotasRequest_OpData *ops =
-            proto_new(&AlterClientQuotasRequest_OpData_type, &r->scratch, RESTORE_ITEMS_MAX);
-        const struct image_quota *last = NULL;
-
-        for (int i = 0; q && i < RESTORE_ITEMS_MAX; i++, last = q, q = image_quotas_next(&it)) {
-            if (!last || !image_quota_same_entity(last, q)) {
-                begin_quota_entry(&in.entries.v[in.entries.n], &q->quota, &r->scratch);
-                in.entries.v[in.entries.n++].ops.v = &ops[i];
-            }
-            ops[i] = (struct AlterClientQuotasRequest_OpData){.key = q->quota.name, .value = q->quota.value};
-            in.entries.v[in.entries.n - 1].ops.n++;
-        }
-        restore_ask(r, API_AlterClientQuotas, &in, E_OK);
-        arena_reset(&r->scratch);
-    }
+    if (!r->err)
+        apply_cluster_settings(r);
+    return send_records(r, &r->group_settings, RESTORE_CREATING);
 }
 
 bool restore_apply_access(struct restore *r)
 {
     if (r->o.topic)
         return true;
-    restore_begin_step(r, "Restoring ACLs, users and quotas", 0);
-    for (int i = 0; i < r->acls.n && !r->err; i += RESTORE_ITEMS_MAX)
-        restore_ask(r, API_CreateAcls,
-                    &(struct CreateAclsRequest){
-                        .creations = {r->acls.v + i, at_most(r->acls.n - i, RESTORE_ITEMS_MAX)}},
-                    E_OK);
-    for (int i = 0, n; i < r->credentials.n && !r->err; i += n) {
-        struct RestoreMetadataRequest_Credential *v = r->credentials.v + i;
+    restore_begin_step(r, "Restoring ACLs and users", 0);
+    return send_records(r, &r->access, RESTORE_SECURING);
+}
 
-        n = at_most(r->credentials.n - i, RESTORE_ITEMS_MAX);
-        if (i + n < r->credentials.n &&
-            slice_eq(v[n].name, v[n - 1].name)) /* a user's two credentials stay together */
-            n--;
-        restore_ask_controller(
-            r, (struct RestoreMetadataRequest){.stage = RESTORE_FILLING, .credentials = {v, n}});
-    }
-    alter_quotas(r);
-    return !r->err;
+bool restore_apply_quotas(struct restore *r)
+{
+    struct image_quotas it = image_quotas_all(r->image);
+    struct record_list quotas = {0};
+
+    if (r->o.topic)
+        return true;
+    restore_begin_step(r, "Restoring quotas", 0);
+    for (const struct image_quota *q; (q = image_quotas_next(&it));)
+        *vector_add(&r->arena, &quotas) = (struct meta_record){.type = RECORD_QUOTA, .quota = q->quota};
+    return send_records(r, &quotas, RESTORE_OPENING);
 }

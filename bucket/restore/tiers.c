@@ -1,5 +1,6 @@
 /* Tiered records stay in the bucket. Their objects are copied into the cluster's own folder, and each partition gets a new catalog and a
  * tier record, at whose end its replicas begin. Nothing is swept meanwhile, because the topic has restore.point. */
+#include "metadata/kinds/tiers.h"
 #include "bucket/restore/internal.h"
 #include "proto/schema/AlterTier.h"
 
@@ -45,7 +46,7 @@ static bool run_lanes(struct restore *r, void (*work)(void *lanes, int i), struc
         arena_init(&lanes[i].arena, r->heap, SIZE_MAX);
     restore_run_jobs(r, work, lanes, n);
     for (int i = 0; i < n; i++) {
-        restore_check_bucket(r, lanes[i].failed, lanes[i].err);
+        restore_check_read(r, lanes[i].partition->topic, lanes[i].failed, lanes[i].err);
         arena_drop(&lanes[i].arena);
     }
     return !r->err;
@@ -79,6 +80,53 @@ static enum err read_usable_catalog(const struct restore *r, struct bucket_call 
 
 /* ---- the plan ---- */
 
+/* A point of weir 0.3.0 names no catalog for a topic with backup.enable=false, but its snapshot does. The sweeper hasn't kept that
+ * catalog for the point, so it may be gone. */
+void restore_adopt_tiers(struct restore *r)
+{
+    for (struct point_partition *p = r->point.partitions.v; p < r->point.partitions.v + r->point.partitions.n;
+         p++) {
+        const struct image_topic *topic = image_topic_by_id(r->image, p->topic);
+        const struct image_tier *tier = image_tier(r->image, p->topic, p->index);
+        struct object_ref catalog;
+
+        if (!topic || !tier || r->err || p->start < p->end ||
+            (r->o.topic && !slice_is(topic->name, r->o.topic)) ||
+            !slice_is_caseless(slice_trim(image_config(r->image, CONFIG_TOPIC, topic->name, "backup.enable")),
+                               "false") ||
+            !object_ref_decode(tier->catalog, &catalog) || catalog.id.kind != OBJECT_CATALOG)
+            continue;
+        const enum err err = object_check_exists(&r->source, &catalog.id);
+        if (!object_is_lost(err) && restore_check_bucket(r, &r->source, err))
+            *p = (struct point_partition){.topic = p->topic,
+                                          .index = p->index,
+                                          .start = tier->start,
+                                          .runs_from = tier->end,
+                                          .end = tier->end,
+                                          .catalog = catalog};
+    }
+}
+
+/* The snapshot describes the catalog, unless a segment was tiered or has expired during the cut. */
+static void measure_by_snapshot(const struct restore *r, struct restored_partition *p)
+{
+    const struct image_tier *tier = image_tier(r->image, p->saved.topic, p->saved.index);
+    struct object_ref ref;
+
+    if (!tier || !object_ref_decode(tier->catalog, &ref) || !object_id_eq(&ref.id, &p->saved.catalog.id) ||
+        tier->oldest_end <= p->saved.start || tier->oldest_bytes == 0 || tier->end < p->saved.runs_from ||
+        tier->end > p->saved.end)
+        return;
+    p->tiered_end = tier->end;
+    p->tiered_bytes = tier->bytes;
+    p->oldest_ms = tier->oldest_timestamp;
+}
+
+static bool is_unmeasured(const struct restored_partition *p)
+{
+    return has_catalog(p) && p->tiered_bytes == 0;
+}
+
 static bool note_oldest_run(void *partition, const struct run *run)
 {
     ((struct restored_partition *)partition)->oldest_ms = run->max_timestamp;
@@ -91,57 +139,32 @@ static void measure_tier(void *lanes, int i)
     struct restored_partition *p = l->partition;
     struct tier_catalog catalog;
 
-    if (!check_lane(l, &l->from, read_usable_catalog(l->restore, &l->from, p, &l->arena, &catalog)))
+    if (!check_lane(l, &l->from, restore_read_catalog(&l->from, &p->saved, &l->arena, &catalog)))
         return;
     p->tiered_end = catalog.end;
     p->tiered_bytes = tier_catalog_bytes(&catalog);
-    check_lane(l, &l->from, tier_catalog_walk(&l->from, &catalog, p->saved.start, note_oldest_run, p));
+    const enum err err = tier_catalog_walk(&l->from, &catalog, p->saved.start, note_oldest_run, p);
+    check_lane(l, &l->from, object_is_lost(err) && l->restore->o.skips_damaged ? E_OK : err);
 }
 
+/* Also for the topics that this command only creates, because their settings depend on their oldest records. */
 bool restore_plan_tiers(struct restore *r)
 {
     struct lane *lanes = arena_alloc(&r->arena, JOBS_MAX * sizeof(*lanes));
 
-    for (int at = 0, n; (n = assign_lanes(r, &at, has_catalog, lanes)) > 0;)
+    for (int i = 0; i < r->topics.n; i++)
+        if (r->topics.v[i]->is_planned || (r->stage <= RESTORE_CREATING && !r->topics.v[i]->failure))
+            restore_add_partitions(r, r->topics.v[i], &r->partitions);
+    for (int i = 0; i < r->partitions.n; i++)
+        if (has_catalog(r->partitions.v[i]))
+            measure_by_snapshot(r, r->partitions.v[i]);
+    for (int at = 0, n; (n = assign_lanes(r, &at, is_unmeasured, lanes)) > 0;)
         run_lanes(r, measure_tier, lanes, n);
+    r->partitions = (struct partition_list){0};
     return !r->err;
 }
 
-/* ---- into a cluster without tiered storage ---- */
-
-struct run_list {
-    struct arena *arena;
-    struct runs runs;
-};
-
-static bool add_run(void *arg, const struct run *run)
-{
-    struct run_list *list = arg;
-
-    *vector_add(list->arena, &list->runs) = *run;
-    return true;
-}
-
-bool restore_add_tiered_runs(struct restore *r, struct restored_partition *p)
-{
-    struct run_list all = {.arena = &r->arena};
-    struct tier_catalog catalog;
-
-    if (!has_catalog(p) || r->err)
-        return !r->err;
-    arena_reset(&r->scratch);
-    if (!restore_check_bucket(r, &r->source, read_usable_catalog(r, &r->source, p, &r->scratch, &catalog)) ||
-        !restore_check_bucket(r, &r->source,
-                              tier_catalog_walk(&r->source, &catalog, p->saved.start, add_run, &all)))
-        return false;
-    for (int i = 0; i < p->runs.n; i++)
-        add_run(&all, &p->runs.v[i]);
-    p->runs = all.runs;
-    p->saved.runs_from = p->saved.start;
-    return true;
-}
-
-/* ---- into a cluster with it ---- */
+/* ---- the copy ---- */
 
 /* Checks the bytes of `ref` in the copy: a whole page, or the index at a pack's end. To check the records too, it would have to download
  * them all while the clients wait. The folder has the object already after an interruption, and if it is the source's own. */
@@ -174,10 +197,10 @@ static void fill_holes(struct restore *r, struct restored_partition *p)
         if (first < end) {
             pack_begin_run(pack, p->topic->wanted.topic_id, p->saved.index, 0, first);
             pack_end_run(pack, end);
-            restore_check_bucket(r, &call, pack_upload(&call, pack, stamp, &r->arena, &p->tiered_runs));
+            restore_check_bucket(r, &call, pack_upload(&call, pack, stamp, &r->lists, &p->tiered_runs));
         }
         if (i < intact.n)
-            *vector_add(&r->arena, &p->tiered_runs) = intact.v[i];
+            *vector_add(&r->lists, &p->tiered_runs) = intact.v[i];
     }
     pack_writer_drop(pack);
 }
@@ -248,11 +271,15 @@ static int spread_lanes(struct lane lanes[JOBS_MAX], int partitions)
     return n;
 }
 
-static void send_tiers(struct restore *r, const struct lane *lanes, int n)
+static void send_tiers(struct restore *r, struct lane *lanes, int all)
 {
     struct AlterTierRequest in = {.broker_id = -1};
     const struct AlterTierResponse *out;
+    int n = 0;
 
+    for (int i = 0; i < all; i++)
+        if (!has_failed(lanes[i].partition->topic))
+            lanes[n++] = lanes[i];
     arena_reset(&r->scratch);
     PROTO_ARRAY_NEW(&r->scratch, AlterTierRequest_Change, in.changes, n);
     for (int i = 0; i < n; i++) {
@@ -264,28 +291,25 @@ static void send_tiers(struct restore *r, const struct lane *lanes, int n)
         const enum err err = err_of_wire(out->results.v[i]);
 
         if (err && err != E_INVALID_UPDATE_VERSION) /* else an earlier attempt has installed its catalog */
-            restore_fail(r, err, "The controller refuses the tiered records of %.*s: %s.",
-                         TEXT(lanes[i].partition->topic->wanted.name), err_text(err));
+            restore_fail_topic(r, lanes[i].partition->topic, err,
+                               "The controller refuses the tiered records of %.*s: %s.",
+                               TEXT(lanes[i].partition->topic->wanted.name), err_text(err));
         restore_count_bytes(r, lanes[i].partition->tiered_bytes);
     }
 }
 
 static bool lacks_tier(const struct restored_partition *p)
 {
-    return p->topic->is_tiered && !p->is_complete && p->next < p->tiered_end;
+    return is_being_filled(p->topic) && p->topic->is_tiered && !p->is_complete && p->next < p->tiered_end;
 }
 
 bool restore_install_tiers(struct restore *r)
 {
-    struct lane *lanes = arena_alloc(&r->arena, JOBS_MAX * sizeof(*lanes));
+    struct lane *lanes = arena_alloc(&r->lists, JOBS_MAX * sizeof(*lanes));
     char why[BUCKET_WHY_MAX];
-    int64_t bytes = 0;
 
-    for (int i = 0; i < r->partitions.n; i++)
-        bytes += lacks_tier(r->partitions.v[i]) ? r->partitions.v[i]->tiered_bytes : 0;
     for (int at = 0, n; (n = assign_lanes(r, &at, lacks_tier, lanes)) > 0;) {
         if (!r->folder) {
-            restore_begin_step(r, "Copying tiered records", bytes);
             if (!(r->folder = r->o.host.open_folder(r->o.host.arg, r->bucket_url, r->cluster_id, why)))
                 return restore_fail(r, E_INVALID_CONFIG, "%s", why);
         }

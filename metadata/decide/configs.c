@@ -127,8 +127,10 @@ struct api_error check_configs(const struct image *tip, struct ctl_out *o, enum 
         if (v[i].value.len > INT16_MAX) /* more than a record can hold: a list that has been appended to */
             return api_error(o, E_INVALID_CONFIG, "The value of %.*s can't have %zu bytes.",
                              SLICE_ARG(v[i].name), v[i].value.len);
+        if (o->is_restore) /* see restore.c; readers pass over an invalid value */
+            continue;
         if (type == CONFIG_TOPIC && slice_is(v[i].name, SETTING_RESTORE_POINT) && v[i].value.p &&
-            !o->is_restore && !slice_eq(v[i].value, image_config_slice(tip, type, resource, v[i].name)))
+            !slice_eq(v[i].value, image_config_slice(tip, type, resource, v[i].name)))
             return api_error(o, E_INVALID_CONFIG, "Only `weir restore` sets " SETTING_RESTORE_POINT);
         if (type == CONFIG_BROKER && resource.len == 0 && slice_is(v[i].name, SETTING_BALANCER_MOVES) &&
             !slice_eq(v[i].value, own_moves_text(tip)))
@@ -141,7 +143,8 @@ struct api_error check_configs(const struct image *tip, struct ctl_out *o, enum 
         if (err)
             return rule_error(o, err, why);
     }
-    e = o->rules->check_all ? check_resulting_settings(tip, o, type, resource, v, n) : API_OK;
+    e = o->rules->check_all && !o->is_restore ? check_resulting_settings(tip, o, type, resource, v, n)
+                                              : API_OK;
     return e.err ? e : check_tiering(tip, o, type, resource, v, n);
 }
 

@@ -1,8 +1,12 @@
-/* Decides RestoreMetadata. The cluster-wide setting restore.progress holds a stage and a point, as in "filling POINT". A stage never
- * falls, so a late request or a second tool can't repeat what is done. */
+/* Decides RestoreMetadata. The cluster-wide setting restore.progress holds a stage and a point, as in "opening POINT". A stage never
+ * falls, so a late request or a second tool can't repeat what is done.
+ *
+ * What a cluster has stored is always loaded. So a restore passes the checks that a snapshot of the metadata must pass, and not those for
+ * new requests: the old cluster may have had other defaults and limits, or have taken over its state from Kafka. */
 #include "base/crypto/crypto.h"
 #include "base/text/text.h"
 #include "metadata/decide/decide.h"
+#include "metadata/image_check.h"
 #include "metadata/kinds/tiers.h"
 #include "metadata/topic_name.h"
 #include "proto/records/ConfigRecord.h"
@@ -10,20 +14,23 @@
 #include "proto/restore_codes.h"
 #include "proto/schema/CreateTopics.h"
 #include "proto/schema/RestoreMetadata.h"
+#include <math.h>
 
 typedef struct RestoreMetadataRequest request;
 typedef struct RestoreMetadataResponse response;
 
 #define TO_BE_REPLACED "to be replaced" /* the restore.point of a topic that was closed */
 #define DAMAGED        "damaged "       /* precedes the point once the restore skips lost records */
-enum { TEXT_MAX = 1024 };               /* of a user's name, or a salt */
-static const char *const STAGES[] = {"", "creating", "filling", "finished"};
+enum { TEXT_MAX = 1024 };               /* of an owner's name */
+/* A restore that weir 0.3.0 has left at "filling" still lacks its ACLs and users. */
+static const char *const STAGES[] = {"", "creating", "filling", "opening", "finished"};
 
 struct restoring {
     bool is_creating;
     struct CreateTopicsRequest create;
     struct CreateTopicsResponse created;
     void *create_state;
+    struct meta_record *records; /* decoded from the request */
     int described;
 };
 
@@ -42,13 +49,56 @@ static void read_progress(const struct image *tip, struct ctl_out *o, response *
 
 /* ---- checks ---- */
 
-static bool is_valid_credential(const struct RestoreMetadataRequest_Credential *c)
+static bool is_valid_credential(const struct UserScramCredentialRecord *c)
 {
     const size_t len = digest_len(c->mechanism == SCRAM_SHA_512 ? DIGEST_SHA512 : DIGEST_SHA256);
 
-    return (c->mechanism == SCRAM_SHA_256 || c->mechanism == SCRAM_SHA_512) && c->name.len > 0 &&
-           c->name.len <= TEXT_MAX && c->iterations > 0 && c->salt.len <= TEXT_MAX &&
+    return (c->mechanism == SCRAM_SHA_256 || c->mechanism == SCRAM_SHA_512) && c->iterations > 0 &&
            c->stored_key.len == len && c->server_key.len == len;
+}
+
+static bool is_restorable_record(const struct meta_record *r)
+{
+    if (r->type == RECORD_CONFIG)
+        return (r->config.resource_type == CONFIG_GROUP ||
+                r->config.resource_type == CONFIG_CLIENT_METRICS) &&
+               r->config.value.p;
+    if (r->type == RECORD_QUOTA)
+        return !r->quota.remove && isfinite(r->quota.value) && r->quota.value > 0;
+    return r->type == RECORD_SCRAM ? is_valid_credential(&r->scram) : r->type == RECORD_ACL;
+}
+
+/* Older nodes would ignore an ACL for a range of hosts. */
+static int needed_metadata_version(const struct meta_record *r)
+{
+    if (r->type == RECORD_ACL && r->acl.host.len > 0 && memchr(r->acl.host.p, '/', r->acl.host.len))
+        return METADATA_VERSION_CIDR;
+    return record_metadata_version(r);
+}
+
+static struct api_error decode_records(const struct image *tip, const request *in, struct ctl_out *o)
+{
+    struct restoring *s = o->state;
+    size_t bytes = 0;
+
+    s->records = arena_alloc(o->arena, ((size_t)in->records.n + 1) * sizeof(*s->records));
+    for (int i = 0; i < in->records.n; i++) {
+        const struct slice encoded = in->records.v[i].encoded;
+        struct meta_record *r = &s->records[i];
+
+        if (encoded.len > CTL_BATCH_BYTES / 4 || record_decode(encoded, o->arena, r) ||
+            !is_restorable_record(r))
+            return api_error_plain(E_INVALID_REQUEST);
+        if (r->type == RECORD_ACL)
+            r->acl.id = ctl_random_uuid(o);
+        if (image_check_record(tip, r, o->work))
+            return api_error_plain(E_INVALID_REQUEST);
+        if (needed_metadata_version(r) > image_feature(tip, FEATURE_METADATA))
+            return api_error(o, E_INVALID_REQUEST, "The point's users or ACLs need metadata.version %s",
+                             metadata_version_name(needed_metadata_version(r)));
+        bytes += sizeof(struct image_acl) + 2 * encoded.len;
+    }
+    return bytes ? reserve_memory(tip, o, (struct growth){.bytes = bytes}) : API_OK;
 }
 
 static bool is_valid_request(const request *in)
@@ -58,8 +108,7 @@ static bool is_valid_request(const request *in)
               in->action <= RESTORE_MARK_DAMAGED && in->point.len <= RESTORE_POINT_MAX &&
               (slice_trim(in->point).len > 0 || (!in->stage && !in->action)) && in->leader_epoch >= 0 &&
               in->leader_epoch <= PARTITION_EPOCH_MAX && in->owner.len <= TEXT_MAX &&
-              in->topics.n <= RESTORE_ITEMS_MAX && in->credentials.n <= RESTORE_ITEMS_MAX &&
-              in->dead_letter_queues.n <= RESTORE_ITEMS_MAX;
+              in->topics.n <= RESTORE_ITEMS_MAX && in->records.n <= RESTORE_ITEMS_MAX;
 
     for (int i = 0; ok && in->action == RESTORE_CREATE && i < in->topics.n; i++) {
         const struct RestoreMetadataRequest_Topic *t = &in->topics.v[i];
@@ -68,42 +117,25 @@ static bool is_valid_request(const request *in)
         ok = !topic_is_internal(t->name) && t->configs.n <= RESTORE_ITEMS_MAX && t->num_partitions > 0 &&
              partitions <= RESTORE_PARTITIONS_MAX;
     }
-    for (int i = 0; ok && i < in->credentials.n; i++)
-        ok = is_valid_credential(&in->credentials.v[i]);
-    for (int i = 0; ok && i < in->dead_letter_queues.n; i++) {
-        const struct RestoreMetadataRequest_DeadLetterQueue *q = &in->dead_letter_queues.v[i];
-
-        ok = q->group_id.len > 0 && q->group_id.len <= INT16_MAX && q->owner.len <= TEXT_MAX &&
-             topic_name_ok(q->topic);
-    }
     return ok;
 }
 
 static struct api_error check_request(const struct image *tip, const request *in, const response *now,
                                       struct ctl_out *o)
 {
-    size_t bytes = 0;
-
     if (!is_valid_request(in))
         return api_error_plain(E_INVALID_REQUEST);
     if (in->stage && now->stage && !slice_eq(in->point, now->point))
         return api_error(o, E_INVALID_REQUEST, "Another point is restored into this cluster: %.*s",
                          SLICE_ARG(now->point));
-    if (in->credentials.n > 0 && image_feature(tip, FEATURE_METADATA) < METADATA_VERSION_SCRAM)
-        return api_error(o, E_UNSUPPORTED_VERSION, "The current metadata.version does not support SCRAM");
-    for (int i = 0; i < in->credentials.n; i++)
-        bytes += sizeof(struct image_scram) + in->credentials.v[i].name.len + in->credentials.v[i].salt.len +
-                 2 * DIGEST_MAX;
-    for (int i = 0; i < in->dead_letter_queues.n; i++)
-        bytes += sizeof(struct image_config) + in->dead_letter_queues.v[i].group_id.len + TOPIC_NAME_MAX;
-    return bytes ? reserve_memory(tip, o, (struct growth){.bytes = bytes}) : API_OK;
+    return decode_records(tip, in, o);
 }
 
 /* ---- changes ---- */
 
 static void begin_creating(const request *in, struct restoring *s, struct ctl_out *o)
 {
-    s->is_creating = o->is_restore = true;
+    s->is_creating = true;
     PROTO_ARRAY_NEW(o->arena, CreateTopicsRequest_CreatableTopic, s->create.topics, in->topics.n);
     for (int i = 0; i < in->topics.n; i++) {
         const struct RestoreMetadataRequest_Topic *from = &in->topics.v[i];
@@ -136,43 +168,51 @@ static void continue_creating(const struct image *tip, const request *in, respon
     for (int i = 0; i < o->records.n; i++)
         if (o->records.v[i].record.type == RECORD_PARTITION)
             o->records.v[i].record.partition.leader_epoch = in->leader_epoch;
-    for (int i = 0; i < s->created.topics.n && !out->error_code; i++) {
+    for (int i = 0; i < s->created.topics.n && !o->more; i++) { /* in the order of the request */
         const struct CreateTopicsResponse_CreatableTopicResult *t = &s->created.topics.v[i];
         const enum err err = err_of_wire(t->error_code);
 
-        if (t->error_code && err != E_TOPIC_ALREADY_EXISTS)
-            api_error_set(api_error(o, err, "%.*s: %.*s", SLICE_ARG(t->name),
-                                    SLICE_ARG(t->error_message.p ? t->error_message : SLICE(""))),
-                          &out->error_code, &out->error_message);
+        if (err == E_INVALID_REPLICATION_FACTOR) /* brokers are missing, so the tool tries again */
+            api_error_set((struct api_error){err, t->error_message}, &out->error_code, &out->error_message);
+        else if (err && err != E_TOPIC_ALREADY_EXISTS)
+            out->topics.v[i].refusal = t->error_message.p ? t->error_message : SLICE(err_text(err));
     }
 }
 
-static struct ConfigRecord *emit_setting(struct ctl_out *o, enum config_resource type, struct slice resource,
-                                         const char *name, struct slice value)
+static void emit_setting(struct ctl_out *o, enum config_resource type, struct slice resource,
+                         const char *name, struct slice value)
 {
-    struct ConfigRecord *c = &ctl_emit(o, RECORD_CONFIG, false)->config;
-
-    *c = (struct ConfigRecord){.resource_type = (int8_t)type,
-                               .resource_name = arena_copy(o->work, resource),
-                               .name = SLICE(name),
-                               .value = value};
-    return c;
+    ctl_emit(o, RECORD_CONFIG, false)->config =
+        (struct ConfigRecord){.resource_type = (int8_t)type,
+                              .resource_name = arena_copy(o->work, resource),
+                              .name = SLICE(name),
+                              .value = value};
 }
 
-/* A user's credentials go into one batch, so that a user who exists has them all. */
-static void add_users(const struct image *tip, const request *in, struct ctl_out *o)
+static bool has_counterpart(const struct image *tip, const struct meta_record *r)
 {
-    for (int i = 0; i < in->credentials.n; i++) {
-        const struct RestoreMetadataRequest_Credential *c = &in->credentials.v[i];
+    if (r->type == RECORD_CONFIG)
+        return image_config_slice(tip, (enum config_resource)r->config.resource_type, r->config.resource_name,
+                                  r->config.name)
+            .p;
+    if (r->type == RECORD_QUOTA)
+        return image_quota(tip, r->quota.of, r->quota.name);
+    if (r->type == RECORD_SCRAM)
+        return image_scram(tip, r->scram.name, SCRAM_SHA_256) ||
+               image_scram(tip, r->scram.name, SCRAM_SHA_512);
+    return acl_has_duplicate(tip, &r->acl);
+}
 
-        if (!image_scram(tip, c->name, SCRAM_SHA_256) && !image_scram(tip, c->name, SCRAM_SHA_512))
-            ctl_emit(o, RECORD_SCRAM, i > 0 && slice_eq(c->name, c[-1].name))->scram =
-                (struct UserScramCredentialRecord){.name = c->name,
-                                                   .mechanism = c->mechanism,
-                                                   .iterations = c->iterations,
-                                                   .salt = c->salt,
-                                                   .stored_key = c->stored_key,
-                                                   .server_key = c->server_key};
+/* A user's two credentials go into one batch, so that a user who exists has both. */
+static void add_records(const struct image *tip, const struct meta_record *v, int n, struct ctl_out *o)
+{
+    for (int i = 0; i < n; i++) {
+        const bool is_glued = i > 0 && v[i].type == RECORD_SCRAM && v[i - 1].type == RECORD_SCRAM &&
+                              slice_eq(v[i].scram.name, v[i - 1].scram.name) &&
+                              v[i].scram.mechanism > v[i - 1].scram.mechanism;
+
+        if (!has_counterpart(tip, &v[i]))
+            *ctl_emit(o, v[i].type, is_glued) = v[i];
     }
 }
 
@@ -207,15 +247,7 @@ static void begin_changes(const struct image *tip, const request *in, const resp
 
         emit_setting(o, CONFIG_BROKER, SLICE(""), SETTING_RESTORE_PROGRESS, SLICE(progress));
     }
-    add_users(tip, in, o);
-    for (int i = 0; i < in->dead_letter_queues.n;
-         i++) { /* dead letters are written with the owner's rights */
-        const struct RestoreMetadataRequest_DeadLetterQueue *q = &in->dead_letter_queues.v[i];
-
-        if (!image_config(tip, CONFIG_GROUP, q->group_id, SETTING_DEAD_LETTERS).p)
-            emit_setting(o, CONFIG_GROUP, q->group_id, SETTING_DEAD_LETTERS, q->topic)->owner =
-                q->owner.len ? q->owner : SLICE_NULL;
-    }
+    add_records(tip, ((struct restoring *)o->state)->records, in->records.n, o);
     for (int i = 0; i < in->topics.n; i++) {
         const struct image_topic *t = image_topic_by_id(tip, in->topics.v[i].topic_id);
 
@@ -236,6 +268,7 @@ static void describe_topic(const struct image *tip, const struct image_topic *t,
 
     out->topic_id = t->id;
     out->point = point.len ? arena_copy(o->arena, point) : SLICE("");
+    out->leader_epoch = t->partitions.count > 0 ? image_partition(t, 0)->leader_epoch : 0;
     out->is_tiered = topic_is_tiered(tip, t->name);
     out->leaders.v = arena_alloc(o->arena, (t->partitions.count + 1) * sizeof(int32_t));
     for (const struct image_partition *p; (p = image_partitions_next(&it));)
@@ -251,10 +284,11 @@ void decide_restore(const struct image *tip, const void *request_in, void *respo
 
     read_progress(tip, o, out);
     if (!s) {
+        s = o->state = arena_alloc(o->arena, sizeof(*s));
+        o->is_restore = true;
         api_error_set(check_request(tip, in, out, o), &out->error_code, &out->error_message);
         if (out->error_code)
             return;
-        s = o->state = arena_alloc(o->arena, sizeof(*s));
         out->principal = o->user.name.len ? arena_copy(o->arena, o->user.name) : SLICE("ANONYMOUS");
         PROTO_ARRAY_NEW(o->arena, RestoreMetadataResponse_Topic, out->topics, in->topics.n);
         if (!in->stage || in->stage >= out->stage)

@@ -27,6 +27,7 @@ QUICK = ["backup.interval.ms=200", "remote.log.manager.task.interval.ms=100", "l
 ALONE = ["offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1"]
 ACLS = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"]
 NOT_LEADER, POLICY_VIOLATION, INVALID_RECORD = 6, 44, 87
+FILLING, OPENING = 2, 3  # stages
 
 
 def burn_down(cluster):
@@ -71,7 +72,8 @@ def committed(brokers, group, topic, partition=0):
 
 def call(node, api, **values):
     with wire.Connection(node.bootstrap) as connection:
-        return messages.response(api, 0, connection.exchange(messages.frame(api, 0, values)))
+        version = 1 if api == "RestoreMetadata" else 0
+        return messages.response(api, version, connection.exchange(messages.frame(api, version, values)))
 
 
 def files(bucket, cluster):
@@ -248,7 +250,7 @@ def test_a_killed_restore_continues_with_its_point(start_cluster, bucket):
     kill_at("Creating topics")
     write(old, "t", [-1])
     await_point(bucket, old)
-    for step in ("Committing", "Restoring records", "Restoring ACLs", "Opening"):
+    for step in ("Committing", "Restoring ACLs", "Restoring records", "t is open", "Restoring quotas"):
         kill_at(step)
     new.weir("restore --yes")
     assert committed(new, "g", "t") == 5
@@ -311,7 +313,7 @@ def test_a_restore_opens_no_topic_that_another_tool_still_fills(start_cluster, b
         write(old, topic, range(3))
     await_point(bucket, old)
     point = sorted(name for name in bucket.objects() if name.startswith(f"{old.id}/points/"))[-2]
-    create(b"kept", stage=2)
+    create(b"kept", stage=FILLING)  # as weir 0.3.0 leaves it
     on_terminal(new, "restore", before_agreeing=lambda: create(b"deleted", stage=0))
     assert numbers(new, "kept") == [0, 1, 2]
     assert "restore.point=" in new.weir("configs --describe --topic deleted").stdout
@@ -324,7 +326,7 @@ def test_a_restore_checks_a_topic_again_that_was_replaced(tmp_path, start_cluste
     it again. All records of t have expired, so t is complete as soon as its log starts at offset 3."""
     def create(name):
         topic = dict(Name=name, NumPartitions=1, ReplicationFactor=1)
-        created = call(running[0], "RestoreMetadata", Point=point.encode(), Stage=2, Action=1, Topics=[topic])
+        created = call(running[0], "RestoreMetadata", Point=point.encode(), Stage=OPENING, Action=1, Topics=[topic])
         return new.node(created["Topics"][0]["Leaders"][0])
 
     old, new = start_cluster(*QUICK, *ALONE, nodes=1), start_cluster(*QUICK)
@@ -499,7 +501,7 @@ def test_a_lost_marker_commits_no_aborted_transaction(start_cluster, bucket):
     for pack in lost:
         pack.unlink()
 
-    assert "--skip-damaged" in new.weir("restore --yes", code=1).stderr
+    assert "--skip-damaged" in new.weir("restore --yes --point 0s", code=1).stderr
     point = call(new.nodes[0], "RestoreMetadata", Topics=[dict(Name=b"t")])
     call(new.nodes[0], "RestoreMetadata", Point=point["Point"], Action=4, Topics=point["Topics"])  # as if one that skips was interrupted
     assert "continues only with --skip-damaged" in new.weir("restore --yes", code=1).stderr

@@ -24,6 +24,7 @@ TOPIC, GROUP, CLUSTER_RESOURCE, TRANSACTIONAL_ID = 2, 3, 4, 5  # types of resour
 LITERAL, PREFIXED, ALL, READ, CLUSTER_ACTION, DENY, ALLOW = 3, 4, 2, 3, 9, 2, 3
 BROKER_LOGGER, CLIENT_METRICS = 8, 16
 PASSWORD = dict(Mechanism=1, Iterations=4096, Salt=b"salt", SaltedPassword=bytes(32))
+GROUP_SETTING_RECORD = bytes([1, 4, 0, 32]) + b"\x06swept\x02a\x02b\0"  # a ConfigRecord, as the metadata log has it
 TOKEN_USER = dict(PrincipalType="User", PrincipalName="owner")
 SCHEMA = dict(Operation=8, User=b"admin", Subject=b"swept-value", Text=b'"int"', NormalizedText=b'"int"')  # a registration
 METADATA_LOG = "__cluster_metadata"
@@ -295,9 +296,9 @@ class World:
                 "ListConfigResources": dict(ResourceTypes=TOPIC),
                 **dict.fromkeys(("AddRaftVoter", "RemoveRaftVoter", "UpdateRaftVoter"), voter),
                 "Registry": SCHEMA,
-                "RestoreMetadata": {**setting, **PASSWORD, "Topics.Name": "created", "Credentials.Name": "other-0", "Point": "p", "Stage": 0,
-                                    "Action": 1, "LeaderEpoch": 1, "NumPartitions": 1, "ReplicationFactor": 1, "Mechanism": 1,
-                                    "StoredKey": bytes(32), "ServerKey": bytes(32)},
+                "RestoreMetadata": {**setting, "Topics.Name": "created", "Point": "p", "Stage": 0,
+                                    "Action": 1, "LeaderEpoch": 1, "NumPartitions": 1, "ReplicationFactor": 1,
+                                    "Encoded": GROUP_SETTING_RECORD},
                 "Scrub": dict(Action=1, FirstOffset=0),
                 "ListOwned": dict(Kind=2, User=b"admin"),
                 "NodeStatus": dict(NodeId=self.node.id),

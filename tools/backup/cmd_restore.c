@@ -16,10 +16,15 @@ const struct flag flags_restore[] = {
     {"topic", 0, FLAG_TEXT, "TOPIC", NULL, NULL,
      "restore only this topic, from the newest point that has it"},
     {"as", 0, FLAG_TEXT, "NAME", NULL, NULL, "give that topic another name"},
+    {"first", 0, FLAG_LIST, "TOPIC", NULL, NULL,
+     "restore these urgent topics before the others; names or regular expressions"},
+    {"include", 0, FLAG_LIST, "TOPIC", NULL, NULL,
+     "restore only these topics of the cluster now; the others stay closed for another command"},
+    {"exclude", 0, FLAG_LIST, "TOPIC", NULL, NULL, "leave these topics closed and empty"},
     {"keep-expired", 0, FLAG_BOOL, NULL, NULL, NULL,
      "set retention.ms=-1 on topics whose records would be deleted at once"},
     {"skip-damaged", 0, FLAG_BOOL, NULL, NULL, NULL,
-     "read the whole point first, name the records that are lost, and restore all others"},
+     "read all records first, name the records that are lost, and restore all others"},
     {"skip-groups", 0, FLAG_BOOL, NULL, NULL, NULL, "leave out the groups' offsets"},
     FLAG_POINT,
     FLAGS_BUCKET,
@@ -30,7 +35,17 @@ const struct flag flags_restore[] = {
     {0},
 };
 
+/* One value of --first, --include or --exclude. */
+struct topic_filter {
+    const char *flag, *text;
+    const struct pattern *pattern;
+    enum restore_wish wish;
+    bool has_matched;
+};
+
 struct restore_command {
+    VECTOR(struct topic_filter) filters;
+    bool may_yield; /* to a command that begins with another point meanwhile */
     struct tool *t;
     struct restore *restore;
     struct backup_source source;
@@ -80,6 +95,63 @@ static void show_progress(void *arg, const struct restore_progress *p)
     }
     c->step = p->step;
     session_reset_arena(t);
+}
+
+static void show_opened(void *arg, struct slice topic)
+{
+    struct tool *t = ((struct restore_command *)arg)->t;
+
+    if (flag_given(&t->flags, "topic") || !(screen_is_redirected(t) || screen_is_terminal(t)))
+        return;
+    screen_progress(t, "%.*s is open.", (int)topic.len, topic.p);
+    screen_progress_end(t);
+    if (screen_is_redirected(t))
+        rows_printf(&t->rows, "%.*s is open.\n", (int)topic.len, topic.p);
+    tool_flush(t);
+}
+
+/* ---- the topics ---- */
+
+static bool add_filters(struct restore_command *c, const char *flag, enum restore_wish wish)
+{
+    const struct flag_value *given = flag_list(&c->t->flags, flag);
+
+    if (given->n > 0 && flag_given(&c->t->flags, "topic"))
+        tool_usage(c->t, "--%s chooses among the topics of a whole cluster, and doesn't go with --topic",
+                   flag);
+    for (int i = 0; i < given->n && !c->t->ended; i++)
+        *vector_add(&c->t->arena, &c->filters) = (struct topic_filter){
+            .flag = flag, .text = given->list[i], .pattern = pattern_new(c->t, given->list[i]), .wish = wish};
+    return !c->t->ended;
+}
+
+/* The last filter that matches counts. */
+static bool read_filters(struct restore_command *c)
+{
+    return add_filters(c, "include", RESTORE_WANTED) && add_filters(c, "first", RESTORE_URGENT) &&
+           add_filters(c, "exclude", RESTORE_EXCLUDED);
+}
+
+static enum restore_wish wish_for(void *arg, struct slice topic)
+{
+    struct restore_command *c = arg;
+    enum restore_wish wish = flag_given(&c->t->flags, "include") ? RESTORE_ELSEWHERE : RESTORE_WANTED;
+
+    for (struct topic_filter *f = c->filters.v; f < c->filters.v + c->filters.n; f++)
+        if (pattern_matches(f->pattern, topic)) {
+            f->has_matched = true;
+            wish = f->wish;
+        }
+    return wish;
+}
+
+/* A mistyped name would otherwise show only hours later. */
+static bool check_filters(struct restore_command *c)
+{
+    for (const struct topic_filter *f = c->filters.v; f < c->filters.v + c->filters.n && !c->t->ended; f++)
+        if (!f->has_matched)
+            tool_fail(c->t, "no topic of the point matches --%s %s", f->flag, f->text);
+    return !c->t->ended;
 }
 
 /* ---- the point ---- */
@@ -139,13 +211,36 @@ static void add_point(struct tool *t, const char *cluster_id, const struct objec
     row_str(&t->rows, "time", backup_time_text(&t->arena, point->stamp.ms));
 }
 
-static void add_notes(struct tool *t, const struct restore_plan *plan, int from)
+/* Returns a note if the points after the chosen one are partial, or else NULL. */
+static const char *mention_partial_points(struct restore_command *c)
+{
+    const struct object_id *last = c->points.all.n > 0 ? &c->points.all.v[c->points.all.n - 1] : NULL;
+    struct arena *a = &c->t->arena;
+    struct restore_point newest;
+
+    if (!last || object_id_eq(last, &c->point) || point_read(&c->source.call, last, a, &newest) != E_OK ||
+        !point_is_partial(&newest) || !object_id_eq(&newest.last_complete, &c->point))
+        return NULL;
+    return arena_printf(a,
+                        "The points after %u are partial: %.*s. `--point %u` restores the newest, from %s.",
+                        point_number(&c->point), (int)newest.partial_why.len, newest.partial_why.p,
+                        point_number(last), backup_time_text(a, last->stamp.ms));
+}
+
+static void add_note(struct tool *t, const char *note)
+{
+    row_str(&t->rows, NULL, note);
+    screen_print_item(t, 2, "-", note);
+}
+
+/* `first` may be NULL. */
+static void add_notes(struct tool *t, const char *first, const struct restore_plan *plan, int from)
 {
     rows_begin(&t->rows, "notes", NULL);
-    for (int i = from; i < plan->notes.n; i++) {
-        row_str(&t->rows, NULL, plan->notes.v[i]);
-        screen_print_item(t, 2, "-", plan->notes.v[i]);
-    }
+    if (first)
+        add_note(t, first);
+    for (int i = from; i < plan->notes.n; i++)
+        add_note(t, plan->notes.v[i]);
     rows_end(&t->rows);
 }
 
@@ -155,7 +250,8 @@ static void print_plan(struct restore_command *c, const struct restore_plan *pla
     struct rows *r = &t->rows;
 
     row_begin(r, NULL);
-    add_point(t, c->source.cluster_id, &c->point);
+    add_point(t, c->source.cluster_id, &plan->point);
+    row_bool(r, "partial", plan->is_partial);
     row_bool(r, "continues", plan->has_begun);
     row_int(r, "topics", plan->topics);
     row_int(r, "partitions", plan->partitions);
@@ -165,9 +261,12 @@ static void print_plan(struct restore_command *c, const struct restore_plan *pla
     row_int(r, "users", plan->users);
     row_int(r, "acls", plan->acls);
     row_int(r, "losses", plan->losses);
+    row_int(r, "failingTopics", plan->failing_topics);
     row_int(r, "localBytes", plan->local_bytes);
     row_int(r, "tieredBytes", plan->tiered_bytes);
     row_label(r, "continues", "%s", plan->has_begun ? "; an earlier restore of it is continued" : "");
+    if (plan->groups < 0)
+        row_label(r, "groups", "not counted yet");
     row_label(r, "localBytes", "%s", text_of_bytes(&t->arena, plan->local_bytes));
     row_label(r, "tieredBytes", "%s", text_of_bytes(&t->arena, plan->tiered_bytes));
     row_print(r, "Point {point} of cluster {clusterId}, from {time}{continues}:\n"
@@ -175,7 +274,7 @@ static void print_plan(struct restore_command *c, const struct restore_plan *pla
                  "  records: {localBytes} for the brokers' disks, {tieredBytes} tiered\n");
     if (!flag_given(&t->flags, "topic"))
         row_print(r, "  settings: {settings}, quotas: {quotas}, users: {users}, ACLs: {acls}\n");
-    add_notes(t, plan, 0);
+    add_notes(t, plan->has_begun ? NULL : mention_partial_points(c), plan, 0);
     if (plan->losses > 0)
         row_print(r, "Transactions that reach into lost offsets may be incomplete. Keys and groups may get "
                      "older values.\n");
@@ -183,10 +282,10 @@ static void print_plan(struct restore_command *c, const struct restore_plan *pla
     tool_flush(t);
 }
 
-static void print_finished(struct tool *t, const struct restore_begun *begun)
+static void print_finished(struct tool *t, const char *cluster_id, const struct object_id *point)
 {
     row_begin(&t->rows, NULL);
-    add_point(t, begun->source_id, &begun->point);
+    add_point(t, cluster_id, point);
     row_bool(&t->rows, "restored", true);
     row_print(&t->rows,
               "Point {point} of cluster {clusterId} is restored already, so nothing was changed.\n");
@@ -195,58 +294,116 @@ static void print_finished(struct tool *t, const struct restore_begun *begun)
 
 /* ---- the command ---- */
 
+/* Returns false also if the command is to begin again, with the point of its rival. */
 static bool check_restore(struct restore_command *c, enum err err)
 {
     if (c->step)
         screen_progress_end(c->t);
-    if (err)
+    if (err && !(c->may_yield && restore_has_rival(c->restore)))
         tool_fail(c->t, "%s%s", restore_why(c->restore),
                   c->step && err != E_INVALID_REQUEST ? "\nThe same command continues the restore." : "");
     c->step = NULL;
     return !err;
 }
 
-static void plan_and_run(struct restore_command *c, const struct restore_begun *begun)
+static void print_result(struct restore_command *c, const struct restore_plan *plan, int notes_shown)
+{
+    struct rows *r = &c->t->rows;
+
+    if (c->step)
+        screen_progress_end(c->t);
+    c->step = NULL;
+    row_begin(r, NULL);
+    row_bool(r, "restored", plan->closed_topics == 0 && plan->failing_topics == 0);
+    row_int(r, "openedTopics", plan->opened_topics);
+    row_int(r, "closedTopics", plan->closed_topics);
+    row_int(r, "failedTopics", plan->failing_topics);
+    add_notes(c->t, NULL, plan, notes_shown);
+    if (plan->closed_topics > 0 && !flag_given(&c->t->flags, "topic"))
+        row_print(r, "Topics opened: {openedTopics}, still closed: {closedTopics}. The restore ends, and the "
+                     "quotas come back, when none is closed.\n");
+    else if (plan->failing_topics == 0)
+        row_print(r, "The restore is finished. Restart the clients of its topics.\n");
+    row_end(r);
+    tool_flush(c->t);
+}
+
+/* Returns true if another command has begun first, with another point. */
+static bool plan_and_run(struct restore_command *c, const struct restore_begun *begun)
 {
     const struct restore_plan *plan;
     struct tool *t = c->t;
 
     if (!check_restore(c, restore_make_plan(c->restore, c->source.call.bucket, &c->point, &plan)))
-        return;
+        return !t->ended;
     if (plan->is_finished) {
-        print_finished(t, begun);
-        return;
+        print_finished(t, c->source.cluster_id, &plan->point);
+        return false;
     }
+    if (!check_filters(c))
+        return false;
     print_plan(c, plan);
     const int notes_shown = plan->notes.n;
     const bool copies_tiers = plan->tiered_bytes > 0;
-    if ((copies_tiers && !backup_target_find(&c->source, begun->target_id, &c->target)) ||
-        !screen_confirm(t, CONFIRM_REQUIRED, "This restores it into the cluster %s.", begun->target_id) ||
-        (copies_tiers && !backup_target_probe(&c->target)) || !check_restore(c, restore_run(c->restore)))
-        return;
-    row_begin(&t->rows, NULL);
-    row_bool(&t->rows, "restored", true);
-    add_notes(t, plan, notes_shown);
-    row_print(&t->rows, "The restore is finished. Restart the clients of its topics.\n");
-    row_end(&t->rows);
+    if (copies_tiers && !backup_target_find(&c->source, begun->target_id, &c->target))
+        return false;
+    if (!screen_confirm(t, CONFIRM_REQUIRED, "This restores it into the cluster %s.", begun->target_id)) {
+        if (plan->failing_topics > 0 && flag_given(&t->flags, "dry-run"))
+            tool_fail(t, "%d of the topics would fail", plan->failing_topics);
+        return false;
+    }
+    if (copies_tiers && !backup_target_probe(&c->target))
+        return false;
+    const enum err err = restore_run(c->restore);
+    if (plan->has_ended)
+        print_result(c, plan, notes_shown);
+    return !check_restore(c, err) && !t->ended;
+}
+
+/* Returns the result of plan_and_run(). */
+static bool run_restore(struct restore_command *c, const struct restore_options *options)
+{
+    struct tool *t = c->t;
+    struct restore_begun begun;
+    bool has_yielded = false;
+
+    c->restore = restore_new(options);
+    if (check_restore(c, restore_find_begun(c->restore, &begun))) {
+        c->may_yield &= !begun.source_id;
+        if (begun.is_finished && !flag_given(&t->flags, "point") && !flag_given(&t->flags, "cluster-id"))
+            print_finished(t, begun.source_id, &begun.point);
+        else if (open_source(c, &begun) && find_point(c, &begun))
+            has_yielded = plan_and_run(c, &begun);
+    }
+    restore_drop(c->restore);
+    backup_source_close(&c->source);
+    backup_target_drop(&c->target);
+    return has_yielded;
 }
 
 void cmd_restore(struct tool *t)
 {
-    struct restore_command c = {.t = t};
-    const struct restore_options options = {.io = t->io,
-                                            .host = {.send = send_calls,
-                                                     .run_at_once = threads_run_at_once,
-                                                     .open_folder = open_target_folder,
-                                                     .show_progress = show_progress,
-                                                     .arg = &c},
-                                            .topic = flag_text(&t->flags, "topic"),
-                                            .new_name = flag_text(&t->flags, "as"),
-                                            .keeps_expired = flag_given(&t->flags, "keep-expired"),
-                                            .skips_damaged = flag_given(&t->flags, "skip-damaged"),
-                                            .skips_groups = flag_given(&t->flags, "skip-groups"),
-                                            .patience_ms = PATIENCE_MS};
-    struct restore_begun begun;
+    struct restore_command c = {.t = t, .may_yield = true};
+    const char *point = flag_text(&t->flags, "point");
+    const bool names_point = point && (slice_int(SLICE(point), 0, UINT32_MAX, &(int64_t){0}) ||
+                                       object_name_parse(point, &c.point));
+    const struct restore_options options = {
+        .io = t->io,
+        .host = {.send = send_calls,
+                 .run_at_once = t->world->yield ? NULL : threads_run_at_once,
+                 .open_folder = open_target_folder,
+                 .show_progress = show_progress,
+                 .show_opened = show_opened,
+                 .wish_for = wish_for,
+                 .arg = &c},
+        .topic = flag_text(&t->flags, "topic"),
+        .new_name = flag_text(&t->flags, "as"),
+        .keeps_expired = flag_given(&t->flags, "keep-expired"),
+        .skips_damaged = flag_given(&t->flags, "skip-damaged"),
+        .skips_groups = flag_given(&t->flags, "skip-groups"),
+        .refuses_partial = !names_point,
+        .avoids_losses = !point,
+        .patience_ms = PATIENCE_MS};
 
     if (options.new_name &&
         (!options.topic || !topic_name_ok(SLICE(options.new_name)) ||
@@ -254,17 +411,13 @@ void cmd_restore(struct tool *t)
         tool_usage(t, "--as takes a valid name for the topic of --topic");
         return;
     }
+    if (!read_filters(&c))
+        return;
     if (!session_begin(t) || !session_list_brokers(t)) /* which says what is wrong with a connection */
         return;
     t->world->interruptible(t->world->arg);
-    c.restore = restore_new(&options);
-    if (check_restore(&c, restore_find_begun(c.restore, &begun))) {
-        if (begun.is_finished && !flag_given(&t->flags, "point") && !flag_given(&t->flags, "cluster-id"))
-            print_finished(t, &begun);
-        else if (open_source(&c, &begun) && find_point(&c, &begun))
-            plan_and_run(&c, &begun);
-    }
-    restore_drop(c.restore);
-    backup_source_close(&c.source);
-    backup_target_drop(&c.target);
+    if (!run_restore(&c, &options))
+        return;
+    c.may_yield = false;
+    run_restore(&c, &options);
 }

@@ -173,9 +173,10 @@ bool backup_source_open_except(struct tool *t, const char *unlikely, struct back
 {
     struct backup_settings settings = {0};
 
-    *out = (struct backup_source){.t = t,
-                                  .cluster_id = flag_text(&t->flags, "cluster-id"),
-                                  .call = {.heap = t->heap, .run_at_once = threads_run_at_once}};
+    *out = (struct backup_source){
+        .t = t,
+        .cluster_id = flag_text(&t->flags, "cluster-id"),
+        .call = {.heap = t->heap, .run_at_once = t->world->yield ? NULL : threads_run_at_once}};
     if (!backup_add_source_settings(t, &settings) || !(out->settings = backup_load_settings(t, &settings)))
         return false;
     if (config_is_null(out->settings, C_bucket_url))

@@ -2,6 +2,7 @@
  * repair/replica_server.h describes the response. */
 #include "broker/api/handlers.h"
 #include "broker/data/replica/repair/replica_server.h"
+#include "config/topic_config.h"
 #include "proto/schema/ReadReplica.h"
 
 static void respond(struct scatter *s)
@@ -16,6 +17,13 @@ static void respond(struct scatter *s)
     request_respond(s->request);
 }
 
+/* Whoever may fill a topic may also look at what it has so far. */
+static bool is_check_of_restore(struct request *r, const struct image_topic *topic)
+{
+    return topic && topic_is_being_restored(r->net->config, r->net->image, topic->name) &&
+           may(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME);
+}
+
 void read_replica(struct request *r)
 {
     const struct ReadReplicaRequest *in = r->in;
@@ -25,7 +33,7 @@ void read_replica(struct request *r)
     struct scatter *s;
     enum err err = E_OK;
 
-    if (!authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME))
+    if (!is_check_of_restore(r, topic) && !authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME))
         err = E_CLUSTER_AUTHORIZATION_FAILED;
     else if (!in->accepts_uncommitted) /* weir 0.1.0 would take all batches for committed */
         err = E_UNSUPPORTED_VERSION;

@@ -19,7 +19,7 @@ static int fill(struct ctl_world *w, bool restores)
         CHECK(n < 10000);
         if (restores)
             ctl_world_call(w, decide_restore, &in, &out, 0);
-        if (restores ? out.error_code : created(w, &plain)->error_code)
+        if (restores ? out.topics.v[0].refusal.p != NULL : created(w, &plain)->error_code)
             return n;
     }
 }

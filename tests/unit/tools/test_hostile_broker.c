@@ -350,7 +350,7 @@ TEST(hostile_broker, no_response_crashes_a_restore)
 
     for (int seed = 0; seed < 5 * SEEDS; seed++) {
         struct hostile_broker broker = {.one_in = 20U << seed % 4, .edit = play_along_with_restore};
-        struct command_run run = {.prepare = write_point, .awaited = "The restore is finished"};
+        struct command_run run = {.prepare = write_point, .awaited = "Topics opened"};
 
         test_random_init(&broker.random, (uint64_t)seed);
         run_command(&run, &broker, "restore --yes --bucket file:///bucket" BROKER);

@@ -1,0 +1,78 @@
+/* Refuses a plan whose records can't fit on the brokers' disks. It errs towards the restore: directories on one file system each count
+ * its free space, and a broker that doesn't report its space may have any amount. */
+#include "base/text/units.h"
+#include "bucket/restore/internal.h"
+#include "proto/schema/DescribeLogDirs.h"
+#include <sys/param.h>
+
+#define DIRECTORY_BYTES_MAX (INT64_C(1) << 56) /* so that no sum of a broker's figures overflows */
+
+static int64_t add_bytes(int64_t sum, int64_t more)
+{
+    return MIN(sum + MIN(MAX(more, 0), DIRECTORY_BYTES_MAX), DIRECTORY_BYTES_MAX);
+}
+
+static bool is_to_be_filled(const struct restored_topic *t)
+{
+    return t && t->is_planned && !t->failure;
+}
+
+/* Returns the broker's free bytes, and those that the planned topics have there already. -1: it doesn't tell. */
+static int64_t read_room(struct restore *r, int32_t broker)
+{
+    const struct DescribeLogDirsRequest in = {.topics.n = r->plan.has_begun ? -1 : 0};
+    struct client_call call;
+    int64_t room = 0;
+
+    arena_reset(&r->scratch);
+    restore_init_call(r, &call, client_node(broker), API_DescribeLogDirs, &in);
+    r->o.host.send(r->o.host.arg, &call, 1);
+    const struct DescribeLogDirsResponse *out = call.out;
+    if (call.err || out->error_code || out->results.n <= 0)
+        return -1;
+    for (const struct DescribeLogDirsResponse_DescribeLogDirsResult *dir = out->results.v;
+         dir < out->results.v + out->results.n; dir++) {
+        if (dir->error_code || dir->usable_bytes < 0)
+            return -1;
+        room = add_bytes(room, dir->usable_bytes);
+        for (int i = 0; i < dir->topics.n; i++) {
+            const struct slice name = dir->topics.v[i].name;
+            const bool is_planned =
+                r->o.topic ? slice_is(name, r->o.new_name) : is_to_be_filled(restore_find_topic(r, name));
+
+            for (int k = 0; is_planned && k < dir->topics.v[i].partitions.n; k++)
+                room = add_bytes(room, dir->topics.v[i].partitions.v[k].partition_size);
+        }
+    }
+    return room;
+}
+
+bool restore_check_space(struct restore *r)
+{
+    const int64_t one_copy = r->plan.local_bytes; /* no broker holds more */
+    int64_t needed = 0, room = 0;
+    int n_silent = r->n_brokers;
+
+    if (one_copy == 0)
+        return true;
+    for (int i = 0; i < r->topics.n; i++)
+        for (int k = 0; is_to_be_filled(r->topics.v[i]) && k < r->topics.v[i]->wanted.replication_factor; k++)
+            needed = add_bytes(needed, r->topics.v[i]->local_bytes);
+    for (int i = 0; i < r->running_brokers.n; i++) {
+        const int64_t bytes = read_room(r, r->running_brokers.v[i]);
+
+        n_silent -= bytes >= 0;
+        room = add_bytes(room, MIN(bytes, one_copy));
+    }
+    if (n_silent > 0)
+        restore_note(r, "%d of %d brokers don't report their free space. The replicas need %s.", n_silent,
+                     r->n_brokers, text_of_bytes(&r->scratch, needed));
+    for (int i = 0; i < n_silent; i++)
+        room = add_bytes(room, one_copy);
+    return needed <= room ||
+           restore_fail(r, E_FULL,
+                        "The replicas need %s, and the brokers' disks have room for %s of that. Add disks or "
+                        "brokers%s.",
+                        text_of_bytes(&r->scratch, needed), text_of_bytes(&r->scratch, room),
+                        r->o.topic ? "" : ", or leave out topics with --exclude");
+}

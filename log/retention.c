@@ -95,6 +95,25 @@ bool log_retention_is_due(const struct log *log, int64_t now_ms, int64_t up_to)
                                      log_awaits_reindex(log));
 }
 
+/* A segment whose timestamps aren't loaded may be due. */
+int64_t log_retention_due_end(const struct log *log, int64_t now_ms, int64_t up_to, uint32_t segments_max)
+{
+    const struct log_retention r = {.now_ms = now_ms, .up_to = up_to};
+    int64_t end = log->start, size;
+    const char *why;
+
+    if (log_unavailable(log))
+        return end;
+    size = log_size(log);
+    for (uint32_t i = 0; i < segments_max && i < log->segments_n && log_segment_end(log, i) <= up_to; i++) {
+        if (find_deletion_reason(&r, log, i, size, &why) != E_COLD && !why)
+            break;
+        size -= log->segments[i]->size;
+        end = log_segment_end(log, i) > end ? log_segment_end(log, i) : end;
+    }
+    return end;
+}
+
 /* ---- work ---- */
 
 /* Without that snapshot, a later one serves, or else the log finds its past missing. */

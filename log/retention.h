@@ -17,4 +17,6 @@ struct log_retention {
 
 /* False if a task would have nothing to do. Reads no file. */
 bool log_retention_is_due(const struct log *log, int64_t now_ms, int64_t up_to);
+/* The offset up to which a task would delete segments, if it took at most `segments_max`. Reads no file. */
+int64_t log_retention_due_end(const struct log *log, int64_t now_ms, int64_t up_to, uint32_t segments_max);
 void log_retention_init(struct log_retention *r, struct log *log, int64_t now_ms, int64_t up_to);

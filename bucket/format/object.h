@@ -1,4 +1,4 @@
-/* The objects of tiered storage and of the backup. Each is written once, under a new name, and never changed.
+/* The objects of tiered storage and of the backup. Each is written under a new name, and its bytes never change.
  *
  *     the metadata's record of a tiered partition ─► catalog ─► pages ─► runs in packs
  *     a restore point ─► a snapshot of the metadata, which has such records

@@ -377,3 +377,21 @@ enum err pack_upload(struct bucket_call *c, struct pack_writer *w, struct object
     make_empty(w);
     return err;
 }
+
+/* The index has the checksums of the blocks, so its own checksum covers the whole run. */
+bool pack_is_copy_of(const struct pack_writer *w, const struct run *run)
+{
+    const struct object_ref *own = w->ended.n == 1 ? &w->ended.v[0].index : NULL;
+
+    assert_writer(w, false);
+    return own && own->at == run->index.at && own->len == run->index.len &&
+           own->checksum == run->index.checksum;
+}
+
+enum err pack_put_back(struct bucket_call *c, const struct pack_writer *w, const struct run *run)
+{
+    char name[BUCKET_NAME_MAX];
+
+    ASSERT(pack_is_copy_of(w, run));
+    return bucket_put(c, object_name(&run->index.id, name), bytes_slice(&w->content));
+}

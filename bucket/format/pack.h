@@ -57,3 +57,7 @@ void pack_abandon_run(struct pack_writer *w);
 /* Adds the runs to `out` if it succeeds. Either way the writer is empty afterwards. */
 enum err pack_upload(struct bucket_call *c, struct pack_writer *w, struct object_stamp stamp, struct arena *a,
                      struct runs *out);
+/* For a pack with one run, which the bucket has lost. True if the writer has the same bytes again, by the run's checksum. */
+bool pack_is_copy_of(const struct pack_writer *w, const struct run *run);
+/* Writes such a copy under the name of the lost pack. */
+enum err pack_put_back(struct bucket_call *c, const struct pack_writer *w, const struct run *run);

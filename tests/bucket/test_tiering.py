@@ -1,6 +1,7 @@
 """Real clients read the records that only the bucket has."""
 import re
 import shutil
+from types import SimpleNamespace
 
 import pytest
 from confluent_kafka import TopicPartition
@@ -8,6 +9,7 @@ from confluent_kafka import TopicPartition
 from harness import clients
 from harness.certificates import Authority
 from harness.node import SEVERAL_LOOPS
+from harness.ports import free_port
 from harness.wait import LIMIT, until
 from real.monitored import add_tls_listeners
 
@@ -91,3 +93,67 @@ def test_a_broker_without_the_bucket_is_named(start_cluster):
     node.start()
     until("it has missed the catalog", lambda: "this node has no bucket.url" in node.output())
     assert "it has no bucket.url" in cluster.weir("status", code=None).stdout
+
+
+def test_lost_packs_with_aborted_transactions_come_back(start_cluster, bucket):
+    """Before local retention deletes the segments, each lost pack is back with the same bytes, also if transactions reach across it."""
+    cluster = start_cluster(*QUICK, "backup.interval.ms=0", "transaction.state.log.replication.factor=1",
+                            "transaction.state.log.min.isr=1", "transaction.state.log.num.partitions=1", nodes=1)
+    cluster.weir("features", "upgrade", "--feature", "weir.version=2", "--yes")
+    clients.create_topic(cluster, "t", config={**TIERED, "local.retention.bytes": "-2", "segment.bytes": str(1 << 20)})
+    producers = [clients.producer(cluster, {"transactional.id": f"p{i}"}) for i in range(3)]
+    for producer in producers:
+        producer.init_transactions(LIMIT)
+        producer.begin_transaction()
+    for n in range(30):
+        producer = producers[n % 3]
+        for _ in range(20):
+            producer.produce("t", value(0, n))
+        assert producer.flush(LIMIT) == 0
+        if n % 4 == 0:
+            (producer.abort_transaction if n % 12 else producer.commit_transaction)(LIMIT)
+            producer.begin_transaction()
+    for producer in producers:
+        producer.abort_transaction(LIMIT)
+    active = int(max(cluster.node(1).data.glob("t-0/*.log")).stem)
+    until("all closed segments are tiered", lambda: max(offsets(cluster, "latest-tiered"), default=-1) >= active - 1)
+    packs = {file: file.read_bytes() for file in bucket.path.glob("*/packs/*/*")}
+    assert len(packs) >= 5
+    for file in packs:
+        file.unlink()
+    cluster.weir("configs", "--alter", "--topic", "t", "--add-config", "local.retention.bytes=1")
+    until("the segments have left the disk", lambda: offsets(cluster, "earliest-local")[0] >= active)
+    assert all(file.exists() and file.read_bytes() == content for file, content in packs.items())
+
+
+def test_users_take_turns(start_cluster, bucket):
+    """One user's backlog in many partitions delays another user's upload by a few packs."""
+    partitions, login = 30, "org.apache.kafka.common.security.plain.PlainLoginModule required"
+    cluster = start_cluster(*QUICK, "backup.interval.ms=0", "remote.log.manager.copy.max.bytes.per.second=100000", nodes=1)
+    cluster.weir("features", "upgrade", "--feature", "weir.version=2", "--yes")
+    cluster.stop()
+    node = cluster.node(1)
+    address = f"{node.host}:{free_port()}"
+    node.settings += [f"listeners=PLAINTEXT://{node.bootstrap},USERS://{address},CONTROLLER://{node.controller_address}",
+                      f"advertised.listeners=PLAINTEXT://{node.bootstrap},USERS://{address}",
+                      "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,USERS:SASL_PLAINTEXT",
+                      "sasl.enabled.mechanisms=PLAIN", f'listener.name.users.plain.sasl.jaas.config={login} user_bob="bob";']
+    cluster.start()
+    bob = SimpleNamespace(bootstrap=address, client_login={"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN",
+                                                           "sasl.username": "bob", "sasl.password": "bob"})
+    config = {"remote.storage.enable": "true", "local.retention.ms": "1"}
+    clients.create_topic(cluster, "backlog", partitions, config=config)
+    clients.create_topic(bob, "t", config=config)
+    producer = clients.producer(cluster)
+    for partition in range(partitions):
+        producer.produce("backlog", bytes(50000), partition=partition)
+    assert producer.flush(LIMIT) == 0
+
+    def count_packs():
+        return sum("/packs/" in name for name in bucket.objects())
+
+    until("the backlog is being uploaded", lambda: count_packs() > 2)
+    producer.produce("t", b"x")
+    assert producer.flush(LIMIT) == 0
+    until("bob's record is tiered", lambda: offsets(cluster, "latest-tiered") == [0])
+    assert count_packs() < partitions - 5

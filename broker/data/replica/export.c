@@ -91,9 +91,9 @@ static enum err limit_to_trusted(struct batch_export *e, const struct partition 
 {
     if (e->offset < log_start(p->log))
         return refuse(e, E_OFFSET_OUT_OF_RANGE, "its leader no longer has the records");
-    if (!log_is_verified(p->log) || records_may_be_lost(p, e->offset, true))
+    if (!e->has_own_checksum && (!log_is_verified(p->log) || records_may_be_lost(p, e->offset, true)))
         return refuse(e, E_OFFSET_NOT_AVAILABLE, "its log isn't verified yet");
-    *end = p->rep.hw < *end ? p->rep.hw : *end;
+    *end = MIN(*end, e->has_own_checksum ? log_end(p->log) : p->rep.hw);
     return *end > e->offset ? E_OK : refuse(e, E_OFFSET_NOT_AVAILABLE, "its records aren't committed yet");
 }
 
@@ -142,8 +142,11 @@ static enum err start_read(struct batch_export *e, const struct partition *p)
     const struct stretch *s = &e->survey.of;
     const int64_t left = s->after.size - e->survey.seen.size;
     struct log_range *range = &e->reader.range;
-    const enum err err = records_find(&e->reader, p, MAX(s->before.end, e->offset),
-                                      &(struct log_limits){.up_to = INT64_MAX, .min_one = true});
+    const struct log_limits limits = {.up_to = e->aborted ? e->end : INT64_MAX,
+                                      .max_bytes = e->aborted ? INT32_MAX : 0,
+                                      .min_one = true,
+                                      .aborted = e->aborted};
+    const enum err err = records_find(&e->reader, p, MAX(s->before.end, e->offset), &limits);
 
     if (err)
         return err;
@@ -158,6 +161,13 @@ static enum err start_read(struct batch_export *e, const struct partition *p)
     return E_PENDING;
 }
 
+static enum err find_partition(const struct batch_export *e, struct partition **out)
+{
+    const enum err err = partition_find(e->owner->partitions, &e->id, out);
+
+    return err == E_NOT_LEADER_OR_FOLLOWER && *out && e->has_own_checksum ? E_OK : err;
+}
+
 /* E_OK: call it again. */
 static enum err read_next(struct batch_export *e)
 {
@@ -168,8 +178,7 @@ static enum err read_next(struct batch_export *e)
     e->step_end = e->end;
     if (atomic_load(&e->reader.is_canceled))
         return E_CANCELED;
-    if ((err = records_await_partition(&e->reader, &e->id)) ||
-        (err = partition_find(e->owner->partitions, &e->id, &p)) ||
+    if ((err = records_await_partition(&e->reader, &e->id)) || (err = find_partition(e, &p)) ||
         (err = partition_epoch_check(p, e->leader_epoch)) || (err = limit_to_trusted(e, p, &e->step_end)))
         return err;
     damaged = ranges_next(log_damage(p->log), e->offset).first;

@@ -17,11 +17,15 @@ struct batch_export {
     /* Set by the caller, who zeroes the rest before the first start. */
     struct serving_loop *owner;
     struct partition_id id;
-    int32_t leader_epoch;     /* in which this broker must lead; -1: any */
-    int64_t offset;           /* rises with each step. If it is inside a batch, the whole batch is taken */
-    int64_t end;              /* not inside a batch */
-    size_t max_bytes;         /* it stops when it has taken this much, but not before the first batch */
-    bool takes_one_step;      /* it stops after the first step that has found a batch */
+    int32_t leader_epoch; /* in which this broker must lead; -1: any */
+    int64_t offset;       /* rises with each step. If it is inside a batch, the whole batch is taken */
+    int64_t end;          /* not inside a batch */
+    size_t max_bytes;     /* it stops when it has taken this much, but not before the first batch */
+    bool takes_one_step;  /* it stops after the first step that has found a batch */
+    /* The caller knows the checksum of the right batches. So any replica's log will do, whatever is known about it: rules 2 and 3 don't hold. */
+    bool has_own_checksum;
+    /* gets the aborted transactions among the offsets, some repeatedly; may be NULL */
+    struct aborted_list *aborted;
     struct pack_writer *pack; /* the caller begins and ends the run; NULL: the batches are only checked */
     void (*each)(struct batch_export *e, struct slice batches); /* in the pool, for each step; may be NULL */
     void (*done)(struct batch_export *e);                       /* never inside export_start() */

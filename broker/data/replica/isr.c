@@ -80,6 +80,7 @@ static void log_proposal(struct partitions *ps, const struct partition *p)
 static void propose_if_due(struct partitions *ps, struct partition *p)
 {
     p->rep.cannot_store_epoch = store_is_journal_blocked(ps->store);
+    move_bar_new_replicas(p);
     if (ps->stopping || log_is_offline(p->log) || !replication_propose_isr(&p->rep, partitions_now_ms(ps)))
         return;
     ASSERT(p->rep.role == ROLE_LEADER && p->rep.proposing);

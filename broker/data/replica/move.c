@@ -22,6 +22,7 @@ void move_apply_metadata(struct partition *p, const struct image_topic *topic,
 
     partition_record(topic, ip, &record);
     m->is_joining = r->adding.n + r->removing.n > 0 && !ids_has(r->isr, p->rep.self);
+    m->is_leaving = ids_has(r->removing, p->rep.self);
     m->target = own_move_find(p->all->owner->image, r) ? r->adding.v[0] : -1;
     m->is_throttled = m->target >= 0 && !ids_has(r->isr, m->target);
     if (m->target != old_target)
@@ -54,6 +55,20 @@ void move_note_leader_end(struct partition *p, int64_t end)
 bool move_is_joining(const struct partition *p)
 {
     return p->move.is_joining;
+}
+
+/* A new replica begins at the tier's end. So the move would delete the leader's copy of tiered records without a replacement. */
+void move_bar_new_replicas(struct partition *p)
+{
+    const bool is_delayed = p->move.is_leaving && p->rep.role == ROLE_LEADER && local_tier_delays_move(p);
+    const struct image_topic *topic = image_topic_by_id(p->all->owner->image, p->id.topic_id);
+    const struct image_partition *ip = is_delayed && topic ? image_partition(topic, p->id.index) : NULL;
+    struct meta_record record = {0};
+
+    if (ip)
+        partition_record(topic, ip, &record);
+    for (struct replica *f = p->rep.followers; f < p->rep.followers + p->rep.n; f++)
+        f->is_barred = ip && ids_has(record.partition.adding, f->id);
 }
 
 bool partition_is_backlog(const struct partition *p, int32_t follower, int64_t offset)

@@ -340,7 +340,8 @@ bool replication_propose_isr(struct replication *r, int64_t now_ms)
     for (int i = 0; i < r->n; i++) {
         struct replica *f = &r->followers[i];
 
-        f->proposed = now_ms < f->retry_ms ? f->in_isr : belongs_in_isr(r, f, now_ms);
+        f->proposed =
+            now_ms < f->retry_ms || (f->is_barred && !f->in_isr) ? f->in_isr : belongs_in_isr(r, f, now_ms);
         r->proposing |= f->proposed != f->in_isr;
         f->released &= !f->proposed;
     }

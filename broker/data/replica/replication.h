@@ -41,6 +41,7 @@ struct replica {
     bool witness;         /* LastKnownElr lists it */
     bool released;        /* by rule 8 */
     bool active;          /* neither fenced nor about to shut down, by the image */
+    bool is_barred;       /* from joining the ISR; the caller sets it before replication_propose_isr() */
     int64_t image_epoch;  /* its broker epoch in the image */
     int64_t broker_epoch; /* broker epoch of its last fetch; -1: no fetch in this leader epoch */
     int64_t end;          /* the first offset that it lacks; -1: not known */

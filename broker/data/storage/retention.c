@@ -46,7 +46,8 @@ static void on_segments_deleted(struct store_task *t, enum err err)
     struct dir_retention *d = container_of(t, struct dir_retention, task);
     struct slice name = d->retaining->stored->name;
 
-    d->retaining->retention_postponed = err == E_CANCELED;
+    /* ops.retention_end may allow only some segments at a time. */
+    d->retaining->retention_postponed = err == E_CANCELED || (!err && d->segments.removed > 0);
     if (err && err != E_CANCELED)
         TRACE(d->all->store->io, retention_failed, (int)name.len, (const char *)name.p, err_text(err));
     d->retaining = NULL;

@@ -694,6 +694,15 @@ static void continue_stop(struct tier_cache *c)
     loop_return(c->stop);
 }
 
+/* This replica has offloaded the records, but another may still have them. */
+static void note_lost_item(const struct tier_cache *c, const struct item *it)
+{
+    const struct partition *p = partition_find_loaded(c->owner->partitions, &it->partition->key.id);
+
+    if (p && p->rep.n > 0 && it->user && !c->is_stopping)
+        tier_suspect_loss(p, it->content.span.first);
+}
+
 static void on_downloaded(struct msg *call)
 {
     struct download *d = container_of(call, struct download, job.call);
@@ -704,6 +713,8 @@ static void on_downloaded(struct msg *call)
 
         if (it->user)
             wake_readers(c, &it->partition->key.id);
+        if (object_is_lost(d->err))
+            note_lost_item(c, it);
         if (d->err)
             fail_item(c, it, d->call.why);
         else

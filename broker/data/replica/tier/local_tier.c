@@ -2,23 +2,33 @@
 #include "base/cover.h"
 #include "broker/data/replica/log_mark.h"
 #include "broker/data/replica/partitions_internal.h"
-#include "broker/data/replica/tier/past_reader.h"
+#include "broker/data/replica/tier/copy_check.h"
 #include "broker/data/replica/tier/tier.h"
 #include "broker/node/bucket_health.h"
 #include "log/damage/gaps.h"
 #include "log/retention.h"
 #include "net/backoff.h"
+#include <stdio.h>
+#include <sys/param.h>
 
-enum { RETRY_FIRST_MS = 50, PATIENCE_MAX_MS = 5000, RESTARTS_AT_ONCE = 4 };
+enum {
+    RETRY_FIRST_MS = 50,
+    PATIENCE_MAX_MS = 5000,
+    RESTARTS_AT_ONCE = 4,
+    SEGMENTS_PER_CHECK = 16,
+    /* Retention follows its check at once, unless the backup holds removals. That takes two minutes at most. */
+    CHECK_VALID_MS = 180000,
+    RECHECKS_PER_GRACE = 8 /* twice as many as sweeps */
+};
 
-/* Why a replica needs the catalog: rules 2, 4 and 3. A later one goes first. Each has its own queue, because a repair may take hours. */
-enum need { NEED_NOTHING, NEED_RETENTION, NEED_REPAIR, NEED_RESTART, NEEDS };
+/* Why a replica needs the bucket: rules 2, 4 and 3. A later one goes first. Each has its own queue, because a repair may take hours. */
+enum need { NEED_NOTHING, NEED_CHECK, NEED_REPAIR, NEED_RESTART, NEEDS };
 
 struct local_tiers {
     struct partitions *ps;
     struct pool_queue queues[NEEDS];
+    struct copy_checks checks;
     int n_jobs;
-    int64_t restarted_ns; /* when a log has last got its past by rule 3 */
     struct msg *stopped;
 };
 
@@ -27,30 +37,41 @@ struct local_tier {
     struct catalog_job *job; /* or NULL */
     struct backoff backoff;  /* before the next job */
     struct timer patience;   /* of a follower, by rule 3 */
-    int64_t read_end;        /* of the last catalog that it has read */
-    int32_t read_epoch;      /* the leader epoch then; tiering may have been turned off and on since */
+    uint32_t answers_seen;   /* when `patience` was set */
+
+    /* Rule 2. */
+    /* retention wants to offload the records before it, and awaits their check; 0: it doesn't */
+    int64_t due_end;
+    int64_t checked_end;      /* the bucket had the log's records before it, */
+    int64_t checked_ns;       /* at this time */
+    int32_t checked_epoch;    /* and in this leader epoch; tiering may have been turned off and on since */
+    struct offset_range lost; /* the first object that stays lost. It is checked again and again */
+    bool wants_full_check;
+    int64_t next_recheck_ns;  /* partition_recheck_tier() has no effect before */
+    int32_t full_check_epoch; /* the partition epoch in which the last full check began; -1: none has ended */
+    struct catalog_succession succession;
+
     int64_t unverified_end;
-    bool wants_retention, is_held_back, has_lost_patience;
+    bool is_held_back, has_lost_patience;
     /* A follower has been empty below the tier's end, or its leader has offloaded its next record. */
     bool skips_to_end;
     bool lacks_objects; /* the bucket does, by the last attempt to repair */
     bool has_reported;  /* to bucket_health.h */
 };
 
-/* Reads the catalog, and then changes the log. */
+/* Checks the bucket, and then changes the log. */
 struct catalog_job {
-    struct pool_job pool;
+    struct copy_check check;
+    struct msg call;
     struct exclusive_job repair;
     struct local_tiers *all;
     struct local_tier *owner; /* NULL: it is canceled */
-    atomic_bool is_canceled;
     enum need need;
-    bool changes_log; /* its second half has begun */
-    int32_t leader_epoch;
+    bool is_full_check; /* of all tiered records that the log has */
+    int64_t due_end;    /* of a check for retention; 0: it is none */
+    bool changes_log;   /* its second half has begun */
+    int32_t leader_epoch, partition_epoch;
     struct image_tier tier; /* without its catalog */
-    struct object_ref catalog;
-    int64_t checked_from;
-    struct bucket_call call;
     struct log_past past;
     enum err err;
 };
@@ -112,15 +133,29 @@ static bool is_flawed(const struct partition *p, const struct image_tier *tier)
             partition_repair_state(p) != REPAIR_RUNNING);
 }
 
+/* The tiered records that the log has. */
+static struct offset_range local_copy(const struct partition *p, const struct image_tier *tier)
+{
+    return range_intersection((struct offset_range){log_start(p->log), log_end(p->log)},
+                              (struct offset_range){tier->start, tier->end});
+}
+
+static bool keeps_last_copy(const struct partition *p, const struct image_tier *tier)
+{
+    return !range_is_empty(range_intersection(p->local_tier->lost, local_copy(p, tier)));
+}
+
 static enum need find_need(const struct partition *p, const struct image_tier *tier)
 {
+    const struct local_tier *t = p->local_tier;
+
     if (must_restart(p, tier))
         return NEED_RESTART;
     if (!may_offload(p, tier))
         return NEED_NOTHING;
     if (is_flawed(p, tier))
         return NEED_REPAIR;
-    return p->local_tier->wants_retention ? NEED_RETENTION : NEED_NOTHING;
+    return t->due_end > 0 || t->wants_full_check || keeps_last_copy(p, tier) ? NEED_CHECK : NEED_NOTHING;
 }
 
 /* ---- the end of a job ---- */
@@ -155,7 +190,8 @@ static void cancel_job(struct local_tier *t)
 {
     if (!t->job)
         return;
-    atomic_store(&t->job->is_canceled, true);
+    copy_check_cancel(&t->job->check);
+    t->wants_full_check |= t->job->is_full_check;
     t->job->owner = NULL;
     t->job = NULL;
 }
@@ -170,12 +206,10 @@ static void renew_patience(struct local_tier *t)
 
 static void on_restarted(struct msg *call)
 {
-    struct catalog_job *job = container_of(call, struct catalog_job, pool.call);
+    struct catalog_job *job = container_of(call, struct catalog_job, call);
 
-    if (job->owner && !job->err) {
-        job->all->restarted_ns = loop_now(job->all->ps->owner->loop);
+    if (job->owner && !job->err)
         renew_patience(job->owner);
-    }
     end_job(job);
 }
 
@@ -188,9 +222,19 @@ static void restart_log(struct catalog_job *job, struct partition *p)
     COVER(replica_restarts_at_the_tiered_end);
     TRACE(ps->io, tier_restarts_log, log_name(p->log), (long long)step.offset, (long long)log_end(p->log));
     step.offloads = has_records(&job->tier);
+    if (keeps_last_copy(p, &job->tier)) {
+        step.sets_aside = true;
+        step.saved_end = MIN(step.saved_end, job->check.lost.first);
+        step.committed_end = MAX(step.committed_end, MIN(job->tier.end, log_end(p->log)));
+    }
     job->changes_log = true;
     partition_apply_metadata(ps, p); /* holds back a follower that has lost its patience */
-    partition_truncate(ps, p, &step, &job->err, call_begin(ps->owner->loop, &job->pool.call, on_restarted));
+    partition_truncate(ps, p, &step, &job->err, call_begin(ps->owner->loop, &job->call, on_restarted));
+}
+
+static bool is_within(struct offset_range inner, struct offset_range outer)
+{
+    return range_is_empty(inner) || (outer.first <= inner.first && inner.end <= outer.end);
 }
 
 /* True if the log may be changed as the job has planned. The tier may have grown meanwhile. */
@@ -201,7 +245,8 @@ static bool is_still_due(const struct catalog_job *job)
 
     return now && now->end >= job->tier.end && p->rep.leader_epoch == job->leader_epoch &&
            p->rep.leader_epoch == partition_in_image(p->all, p)->leader_epoch && p->n_truncations == 0 &&
-           !log_is_lent(p->log) && find_need(p, &job->tier) == job->need;
+           !log_is_lent(p->log) && find_need(p, &job->tier) == job->need &&
+           is_within(local_copy(p, &job->tier), job->check.offsets);
 }
 
 static bool begin_repair(struct exclusive_job *repair)
@@ -209,7 +254,7 @@ static bool begin_repair(struct exclusive_job *repair)
     const struct catalog_job *job = container_of(repair, struct catalog_job, repair);
     const struct partition *p = open_log_user(repair->open);
 
-    return is_still_due(job) && p->rep.hw >= job->tier.end && log_start(p->log) >= job->checked_from;
+    return is_still_due(job) && p->rep.hw >= job->tier.end;
 }
 
 static enum err repair_log(struct exclusive_job *repair, struct log *log)
@@ -232,52 +277,86 @@ static void on_repaired(struct exclusive_job *repair, enum err err)
     end_job(job);
 }
 
-/* ---- reading the catalog ---- */
+/* ---- checking the bucket ---- */
 
-static void read_catalog(struct pool_job *pool)
+static void report_loss(struct local_tier *t, const struct copy_check *check, struct offset_range kept)
 {
-    struct catalog_job *job = container_of(pool, struct catalog_job, pool);
+    char text[BUCKET_PROBLEM_MAX];
 
-    if (!has_records(&job->tier))
-        return;
-    if (!job->call.bucket)
-        job->err = bucket_fail(&job->call, E_IO, "this node has no bucket.url");
-    else if (!job->catalog.id.kind)
-        job->err = bucket_fail(&job->call, E_CORRUPT_MESSAGE, "the metadata names no valid catalog");
-    else
-        job->err = past_read(&job->call, &job->catalog, job->checked_from, &job->past);
+    (void)snprintf(
+        text, sizeof(text),
+        "%.130s: %.260s. The broker keeps its copy of offsets %lld to %lld. If the loss doesn't heal, "
+        "let that broker lead the partition, and delete the records before offset %lld",
+        log_name(t->partition->log), check->why, (long long)kept.first, (long long)kept.end - 1,
+        (long long)kept.first);
+    report_problem(t, text);
 }
 
-/* The objects of an older catalog may have been removed for good reasons. */
-static void note_read(struct local_tier *t, const struct catalog_job *job)
+/* What no replica can put back, the leader uploads under new names. It begins with a loss that its own log covers, if there is one. */
+static void note_loss(struct local_tier *t, const struct catalog_job *job)
 {
     struct partition *p = t->partition;
+    const struct copy_check *check = &job->check;
+    const struct offset_range kept = range_intersection(check->lost, local_copy(p, &job->tier));
+    const int64_t first = MAX(check->lost.first, job->tier.start);
+
+    t->lost = check->lost;
+    t->checked_end = MIN(t->checked_end, check->lost.first);
+    if (range_is_empty(kept))
+        report_problem(t, check->why);
+    else
+        report_loss(t, check, kept);
+    tier_suspect_loss(p, first < log_start(p->log) && check->next_lost > 0 ? check->next_lost : first);
+}
+
+static void allow_retention(struct local_tier *t, const struct catalog_job *job)
+{
+    const struct copy_check *check = &job->check;
+    struct partition *p = t->partition;
+    const int64_t end = range_is_empty(check->lost) ? job->tier.end : check->lost.first;
+
+    t->checked_end = MIN(job->due_end, end);
+    t->due_end = 0;
+    t->checked_ns = loop_now(p->all->owner->loop);
+    t->checked_epoch = job->leader_epoch;
+    store_check_retention(p->open);
+}
+
+/* The objects of an older catalog may have been removed for good reasons, so only a failure with the current one is reported. */
+static void note_check(struct local_tier *t, const struct catalog_job *job)
+{
+    struct partition *p = t->partition;
+    const struct copy_check *check = &job->check;
     const struct image_tier *now = partition_tier(p);
     const bool is_current = now && now->start == job->tier.start && now->end == job->tier.end;
 
     t->lacks_objects = is_current && job->err == E_NOENT;
     if (job->err && t->backoff.failures == 0)
-        TRACE(p->all->io, tier_not_read, log_name(p->log), job->call.why);
-    if (!job->err || is_current)
-        report_problem(t, job->err ? job->call.why : NULL);
-    if (job->err)
-        return;
-    t->read_end = job->tier.end;
-    t->read_epoch = job->leader_epoch;
-    t->wants_retention = false;
-    if (job->need == NEED_RETENTION)
-        store_check_retention(p->open);
+        TRACE(p->all->io, tier_not_read, log_name(p->log), check->why);
+    if (job->is_full_check) {
+        t->wants_full_check |= check->err && range_is_empty(check->lost);
+        t->full_check_epoch = job->partition_epoch;
+    }
+    if (!job->err && is_within(range_intersection(t->lost, local_copy(p, &job->tier)), check->offsets))
+        t->lost = (struct offset_range){0};
+    if (!range_is_empty(check->lost))
+        note_loss(t, job);
+    else if (job->err ? is_current : range_is_empty(t->lost))
+        report_problem(t, job->err ? check->why : NULL);
+    if (!check->err && job->due_end > 0)
+        allow_retention(t, job);
 }
 
-static void on_catalog_read(struct msg *call)
+static void on_checked(struct copy_check *check)
 {
-    struct catalog_job *job = container_of(call, struct catalog_job, pool.call);
+    struct catalog_job *job = container_of(check, struct catalog_job, check);
 
+    job->err = check->err ? check->err : check->loss;
     if (job->owner)
-        note_read(job->owner, job);
-    if (!job->err && job->need == NEED_RESTART && !is_still_due(job))
-        job->err = E_CANCELED;
-    if (!job->owner || job->err || job->need == NEED_RETENTION) {
+        note_check(job->owner, job);
+    if (!check->err && job->need == NEED_RESTART)
+        job->err = is_still_due(job) ? E_OK : E_CANCELED;
+    if (!job->owner || job->err || job->need == NEED_CHECK) {
         end_job(job);
     } else if (job->need == NEED_RESTART) {
         restart_log(job, job->owner->partition);
@@ -289,6 +368,22 @@ static void on_catalog_read(struct msg *call)
     }
 }
 
+static struct offset_range offsets_to_check(const struct local_tier *t, const struct image_tier *tier,
+                                            enum need need)
+{
+    const struct offset_range all = local_copy(t->partition, tier);
+
+    if (need != NEED_CHECK || t->wants_full_check)
+        return all;
+    return range_intersection(all, t->due_end > 0 ? (struct offset_range){0, t->due_end} : t->lost);
+}
+
+/* A tier without records has no catalog, and an empty past. */
+static void skip_check(struct msg *call)
+{
+    on_checked(&container_of(call, struct catalog_job, call)->check);
+}
+
 static void start_job(struct local_tier *t, const struct image_tier *tier, enum need need)
 {
     const struct partition *p = t->partition;
@@ -296,18 +391,30 @@ static void start_job(struct local_tier *t, const struct image_tier *tier, enum 
     struct catalog_job *job = t->job = heap_alloc(ps->heap, sizeof(*job));
 
     *job = (struct catalog_job){
+        .check = {.all = &ps->local_tiers->checks,
+                  .queue = &ps->local_tiers->queues[need],
+                  .id = p->id,
+                  .offsets = offsets_to_check(t, tier, need),
+                  .reads_records = need == NEED_REPAIR,
+                  .past = &job->past,
+                  .done = on_checked},
         .all = ps->local_tiers,
         .owner = t,
         .need = need,
+        .is_full_check = need != NEED_CHECK || t->wants_full_check,
+        .due_end = need == NEED_CHECK && !t->wants_full_check ? t->due_end : 0,
         .leader_epoch = p->rep.leader_epoch,
-        .tier = {.start = tier->start, .end = tier->end, .last_epoch = tier->last_epoch},
-        .checked_from = need == NEED_REPAIR ? log_start(p->log) : tier->end,
-        .call = {.bucket = ps->owner->node->bucket, .heap = ps->heap, .canceled = &job->is_canceled}};
-    if (!object_ref_decode(tier->catalog, &job->catalog))
-        job->catalog.id.kind = 0;
+        .partition_epoch = p->rep.partition_epoch,
+        .tier = {.start = tier->start, .end = tier->end, .last_epoch = tier->last_epoch}};
+    t->wants_full_check = false;
+    if (!object_ref_decode(tier->catalog, &job->check.catalog))
+        job->check.catalog.id.kind = 0;
     log_past_init(&job->past, ps->heap, tier->end);
     job->all->n_jobs++;
-    pool_call(ps->owner->loop, &job->all->queues[need], &job->pool, read_catalog, on_catalog_read);
+    if (has_records(tier))
+        copy_check_start(&job->check);
+    else
+        loop_post(ps->owner->loop, &job->call, skip_check);
 }
 
 /* An image from before this process has registered may show a tier that is long gone. */
@@ -332,20 +439,22 @@ static void on_backoff_ended(struct timer *timer)
     local_tier_check(container_of(timer, struct local_tier, backoff.timer)->partition);
 }
 
-static int64_t patience_ns(const struct local_tier *t)
+static void begin_patience(struct local_tier *t)
 {
-    return (t->backoff.max_ms < PATIENCE_MAX_MS ? t->backoff.max_ms : PATIENCE_MAX_MS) * NS_PER_MS;
+    const struct partitions *ps = t->partition->all;
+    struct loop *loop = ps->owner->loop;
+
+    t->answers_seen = ps->local_tiers->checks.n_answers;
+    timer_set(loop, &t->patience, loop_now(loop) + MIN(t->backoff.max_ms, PATIENCE_MAX_MS) * NS_PER_MS);
 }
 
 /* A broker that comes back has a long queue of jobs. While that moves, the bucket isn't down. */
 static void on_patience_ended(struct timer *timer)
 {
     struct local_tier *t = container_of(timer, struct local_tier, patience);
-    const struct partitions *ps = t->partition->all;
-    const int64_t until = ps->local_tiers->restarted_ns + patience_ns(t);
 
-    if (t->job && t->backoff.failures == 0 && until > loop_now(ps->owner->loop)) {
-        timer_set(ps->owner->loop, timer, until);
+    if (t->job && t->backoff.failures == 0 && t->job->all->checks.n_answers != t->answers_seen) {
+        begin_patience(t);
         return;
     }
     t->has_lost_patience = true;
@@ -362,7 +471,7 @@ static struct local_tier *find_or_add(struct partition *p)
     if (t)
         return t;
     t = p->local_tier = heap_alloc(p->all->heap, sizeof(*t));
-    *t = (struct local_tier){.partition = p, .patience.fire = on_patience_ended};
+    *t = (struct local_tier){.partition = p, .full_check_epoch = -1, .patience.fire = on_patience_ended};
     list_init(&t->patience.link);
     backoff_init(&t->backoff, on_backoff_ended);
     t->backoff.first_ms = RETRY_FIRST_MS;
@@ -434,11 +543,20 @@ void local_tier_check_soon(struct partition *p)
         timer_set(loop, &t->backoff.timer, loop_now(loop));
 }
 
+static int64_t checked_end(const struct local_tier *t, const struct image_tier *tier)
+{
+    const struct partition *p = t->partition;
+    const bool is_fresh = loop_now(p->all->owner->loop) - t->checked_ns < CHECK_VALID_MS * NS_PER_MS;
+
+    return is_fresh && t->checked_epoch == p->rep.leader_epoch && t->checked_end <= tier->end ? t->checked_end
+                                                                                              : 0;
+}
+
 int64_t local_tier_retention_end(struct partition *p)
 {
     const struct image_tier *tier = partition_tier(p);
     struct local_tier *t = find_or_add(p);
-    int64_t end;
+    int64_t end, due_end;
 
     if (!tier && !log_settings(p->log)->tiered && log_past_state(p->log) == PAST_NONE)
         return p->rep.hw;
@@ -446,22 +564,56 @@ int64_t local_tier_retention_end(struct partition *p)
         local_tier_check_soon(p);
     if (!t || !may_offload(p, tier))
         return log_start(p->log);
-    end = t->read_epoch == p->rep.leader_epoch && t->read_end <= tier->end ? t->read_end : 0;
-    t->wants_retention = end < tier->end && log_retention_is_due(p->log, io_wall_ms(p->all->io), tier->end);
+    end = checked_end(t, tier);
+    due_end = log_retention_due_end(p->log, io_wall_ms(p->all->io), tier->end, SEGMENTS_PER_CHECK);
+    t->due_end = due_end > MAX(end, log_start(p->log)) ? due_end : 0;
     start_job_if_needed(t, tier);
     end = end < p->rep.hw ? end : p->rep.hw;
     return end > log_start(p->log) ? end : log_start(p->log);
 }
 
+static void request_full_check(struct local_tier *t)
+{
+    t->wants_full_check = true;
+    local_tier_check_soon(t->partition);
+}
+
+/* A sweep that finds a new loss comes after the pause. The calls in between are about a loss that this replica has already looked for. */
 void partition_recheck_tier(struct partition *p)
 {
-    if (find_or_add(p))
-        p->local_tier->read_end = 0;
+    const struct serving_loop *owner = p->all->owner;
+    struct local_tier *t = find_or_add(p);
+
+    if (!t || loop_now(owner->loop) < t->next_recheck_ns)
+        return;
+    t->next_recheck_ns =
+        loop_now(owner->loop) +
+        MIN(config_int(owner->config, C_bucket_grace_ms) / RECHECKS_PER_GRACE, INT32_MAX) * NS_PER_MS;
+    request_full_check(t);
+}
+
+/* A bucket that is down delays no move: the new replica then copies all that this log has. */
+bool local_tier_delays_move(struct partition *p)
+{
+    const struct image_tier *tier = partition_tier(p);
+    struct local_tier *t = find_or_add(p);
+
+    if (!t || !may_offload(p, tier) || range_is_empty(local_copy(p, tier)))
+        return false;
+    if (t->full_check_epoch == p->rep.partition_epoch)
+        return keeps_last_copy(p, tier);
+    if (!t->job || !t->job->is_full_check)
+        request_full_check(t);
+    return true;
+}
+
+struct catalog_succession *local_tier_succession(struct partition *p)
+{
+    return find_or_add(p) ? &p->local_tier->succession : NULL;
 }
 
 bool local_tier_awaits_past(struct partition *p)
 {
-    struct loop *loop = p->all->owner->loop;
     struct local_tier *t = find_or_add(p);
 
     if (!t)
@@ -470,7 +622,7 @@ bool local_tier_awaits_past(struct partition *p)
         local_tier_check_soon(p);
     t->skips_to_end = true;
     if (!t->has_lost_patience && list_empty(&t->patience.link))
-        timer_set(loop, &t->patience, loop_now(loop) + patience_ns(t));
+        begin_patience(t);
     return !t->has_lost_patience;
 }
 
@@ -553,6 +705,7 @@ struct local_tiers *local_tiers_new(struct partitions *ps)
     struct local_tiers *all = heap_alloc(ps->heap, sizeof(*all));
 
     all->ps = ps;
+    copy_checks_init(&all->checks, ps->owner);
     for (int need = 0; need < NEEDS; need++)
         pool_queue_init(&all->queues[need], ps->owner->node->pool,
                         need == NEED_RESTART ? RESTARTS_AT_ONCE : 1);

@@ -16,3 +16,6 @@ struct partition;
 const struct image_tier *partition_tier(const struct partition *p);
 /* DeleteRecords, on the leader of a tiered topic. partition_start() rises when the controller has committed it. It needs no bucket. */
 void tier_delete_before(struct partition *p, int64_t offset);
+/* The bucket seems to have lost the object with this offset. A leader looks again soon, and uploads the records under new names if any
+ * replica has them. On a follower it does nothing. */
+void tier_suspect_loss(const struct partition *p, int64_t offset);

@@ -41,6 +41,30 @@ struct tier_plan partition_plan_tier(const struct partition *p)
     return plan;
 }
 
+static int64_t next_run_end(const struct partition *p, int64_t from, int64_t upload_end, int *budget)
+{
+    struct extents segments = {0};
+    int64_t end;
+
+    if (from >= upload_end)
+        return 0;
+    log_list_extents(p->log, from, p->all->heap, &segments);
+    end = tier_next_run_end(log_settings(p->log), &segments, upload_end, budget);
+    vector_drop(p->all->heap, &segments);
+    return end;
+}
+
+bool upload_must_wait(const struct upload_task *task, const struct partition *p)
+{
+    struct tier_plan plan;
+
+    if (*task->small_packs > 0 || task->suspect >= 0 || !partition_leads_tier(p) || log_is_lent(p->log))
+        return false;
+    plan = partition_plan_tier(p);
+    return plan.upload_end > 0 && !plan.trims &&
+           next_run_end(p, partition_tier(p)->end, plan.upload_end, &(int){0}) == 0;
+}
+
 /* ---- helpers of a turn ---- */
 
 static struct partition *find_led_partition(const struct upload *u)
@@ -136,13 +160,38 @@ static const char *controller_failure(struct upload *u, enum err err)
                : NULL;
 }
 
+/* The predecessor of a healed catalog names lost objects, so it can't stand in for that catalog. */
+static void note_commit(struct upload *u, struct partition *p)
+{
+    const struct AlterTierRequest_Change *change = &u->draft.change;
+    struct catalog_succession *s = local_tier_succession(p);
+
+    if (s && (u->heals || !object_ref_decode(change->old_catalog, &s->previous) ||
+              !object_ref_decode(change->catalog, &s->current)))
+        *s = (struct catalog_succession){0};
+    if (u->heals)
+        TRACE(p->all->io, tier_heals_bucket, log_name(p->log),
+              (long long)MIN(u->healed_from, change->end - 1), (long long)change->end - 1);
+}
+
 static void on_committed(struct msg *m)
 {
     struct upload *u = container_of(m, struct upload, call.report.call);
     const enum err err = u->call.err ? u->call.err : err_of_wire(u->call.out.results.v[0]);
+    struct partition *p = find_led_partition(u);
 
     u->has_committed = !err;
+    if (p && !err)
+        note_commit(u, p);
     end_turn(u, controller_failure(u, err));
+}
+
+/* If the catalog or its first page is lost, the next turn heals. */
+static void end_turn_after_job(struct upload *u)
+{
+    if (object_is_lost(u->err) && !u->heals)
+        u->task->suspect = u->draft.change.start;
+    end_turn(u, u->bucket.why);
 }
 
 static void on_catalog_written(struct msg *m)
@@ -151,7 +200,7 @@ static void on_catalog_written(struct msg *m)
     const struct partition *p = find_led_partition(u);
 
     if (!p || u->err) {
-        end_turn(u, u->bucket.why);
+        end_turn_after_job(u);
     } else if (count_log_changes(p) != u->log_changes) {
         end_turn(u, "its log is being repaired");
     } else if (elapsed_ms(u) > grace_ms(u) / 2) {
@@ -175,9 +224,11 @@ static void write_catalog(struct pool_job *job)
 
 static void commit_runs(struct upload *u, const char *failure)
 {
+    const bool has_enough = u->heals ? u->draft.catalog.end == u->plan.upload_end : u->has_runs;
+
     if (failure)
         note_failure(u, failure);
-    if (u->has_runs && find_led_partition(u))
+    if (has_enough && find_led_partition(u))
         call_bucket(u, write_catalog, on_catalog_written);
     else
         end_turn(u, NULL);
@@ -197,18 +248,35 @@ static void read_step(struct upload *u)
         export_start(&u->export);
 }
 
-/* A run ends with its segment, so records expire no later than they would without tiering. It takes at most a second of the quota. */
+/* Returns 0 if the turn has no further run. One that heals needs no budget, and lets small segments share their runs. */
+static int64_t choose_run_end(struct upload *u, const struct partition *p)
+{
+    const int64_t from = u->draft.catalog.end;
+
+    if (!u->heals && u->has_runs &&
+        (u->turn_bytes >= TURN_BYTES || elapsed_ms(u) > grace_ms(u) / 8 || quota_wait_ns(u) > 0))
+        return 0;
+    if (from < u->hole.end)
+        return u->hole.end;
+    if (u->heals)
+        return next_run_end(p, from, u->plan.upload_end, &(int){1});
+    if (log_is_lent(p->log) || log_settings(p->log)->copy_disabled)
+        return 0;
+    return next_run_end(p, from, u->plan.upload_end, u->task->small_packs);
+}
+
+/* A run takes at most a second of the quota. */
 static void begin_run(struct upload *u)
 {
     const struct partition *p = find_led_partition(u);
     const int64_t from = u->draft.catalog.end;
-    const bool may_copy = p && !log_is_lent(p->log) && !log_settings(p->log)->copy_disabled;
-    const int64_t end =
-        MAX(u->hole.end, may_copy ? MIN(log_extent_at(p->log, from).end, u->plan.upload_end) : 0);
+    int64_t end;
 
-    if (!p || end <= from ||
-        (u->has_runs &&
-         (u->turn_bytes >= TURN_BYTES || elapsed_ms(u) > grace_ms(u) / 8 || quota_wait_ns(u) > 0))) {
+    if (p && u->heals && (log_is_lent(p->log) || quota_wait_ns(u) > 0)) {
+        continue_after(u, MAX(quota_wait_ns(u), READY_POLL_MS * NS_PER_MS), begin_run);
+        return;
+    }
+    if (!p || (end = choose_run_end(u, p)) <= from) {
         commit_runs(u, NULL);
         return;
     }
@@ -348,12 +416,12 @@ static void on_catalog_read(struct msg *m)
     struct upload *u = container_of(m, struct upload, job.call);
 
     if (u->err)
-        end_turn(u, u->bucket.why);
+        end_turn_after_job(u);
     else
         begin_run(u);
 }
 
-static void begin_draft(struct upload *u, const struct partition *p)
+static void init_draft(struct upload *u, const struct partition *p)
 {
     const struct node *node = u->owner->node;
     uint64_t seed;
@@ -365,12 +433,59 @@ static void begin_draft(struct upload *u, const struct partition *p)
     u->draft.producer_expiration_ms = config_int(u->owner->config, C_producer_id_expiration_ms);
     u->settings = *log_settings(p->log);
     u->log_changes = count_log_changes(p);
+}
+
+static void begin_draft(struct upload *u, const struct partition *p)
+{
+    init_draft(u, p);
     u->task->has_trimmed =
         u->plan.trims && !(u->task->has_trimmed && (u->plan.upload_end || u->plan.has_hole));
     if (u->task->has_trimmed)
         call_bucket(u, trim_catalog, on_catalog_written);
     else
         call_bucket(u, read_catalog, on_catalog_read);
+}
+
+static void rewind_catalog(struct pool_job *job)
+{
+    struct upload *u = upload_of_job(job);
+
+    u->err = tier_draft_rewind(&u->draft, &u->bucket, u->suspect,
+                               u->previous_catalog.id.kind ? &u->previous_catalog : NULL);
+}
+
+/* Other replicas may still have the records that the leader has offloaded. */
+static void on_catalog_rewound(struct msg *m)
+{
+    struct upload *u = container_of(m, struct upload, job.call);
+    const struct partition *p = find_led_partition(u);
+
+    if (!p || u->err || !u->draft.is_rewound) {
+        end_turn(u, NULL);
+        return;
+    }
+    u->healed_from = u->draft.catalog.end;
+    u->plan = (struct tier_plan){.upload_end = u->draft.change.end};
+    u->hole = (struct offset_range){u->healed_from, MIN(log_start(p->log), u->plan.upload_end)};
+    begin_run(u);
+}
+
+static void begin_healing(struct upload *u, struct partition *p)
+{
+    const struct image_tier *tier = partition_tier(p);
+    const struct catalog_succession *s = local_tier_succession(p);
+    struct object_ref current;
+
+    if (!tier || tier->start == tier->end || u->suspect >= tier->end || !s) {
+        end_turn(u, NULL);
+        return;
+    }
+    u->previous_catalog =
+        object_ref_decode(tier->catalog, &current) && object_id_eq(&current.id, &s->current.id)
+            ? s->previous
+            : (struct object_ref){0};
+    init_draft(u, p);
+    call_bucket(u, rewind_catalog, on_catalog_rewound);
 }
 
 static void on_hole_probed(struct hole_reader *reader, bool has_fetched)
@@ -389,7 +504,7 @@ static void on_hole_probed(struct hole_reader *reader, bool has_fetched)
 /* The image must show what became of the last turn, whose response may have been lost. */
 static void plan_when_ready(struct upload *u)
 {
-    const struct partition *p = find_led_partition(u);
+    struct partition *p = find_led_partition(u);
 
     if (!p || log_is_lent(p->log) || u->owner->image->offset < u->call.out.metadata_offset) {
         if (p && elapsed_ms(u) < MIN(READY_WAIT_MS, grace_ms(u) / 4))
@@ -402,7 +517,9 @@ static void plan_when_ready(struct upload *u)
     u->hole = u->plan.has_hole ? (struct offset_range){partition_tier(p)->end, log_start(p->log)}
                                : (struct offset_range){0};
     hole_reader_reset(&u->reader, p);
-    if (u->plan.has_hole && !log_is_verified(p->log)) /* its start may be wrong */
+    if (u->heals)
+        begin_healing(u, p);
+    else if (u->plan.has_hole && !log_is_verified(p->log)) /* its start may be wrong */
         end_turn(u, "its log isn't verified yet");
     else if (u->plan.has_hole)
         hole_reader_fetch(&u->reader, u->hole, &u->step, on_hole_probed);
@@ -437,6 +554,9 @@ static void ask_for_time(struct upload *u)
 void upload_start(struct upload *u, struct upload_task *task)
 {
     u->task = task;
+    u->suspect = task->suspect;
+    u->heals = task->suspect >= 0;
+    task->suspect = -1;
     u->has_committed = u->has_draft = u->has_runs = false;
     u->why[0] = 0;
     u->turn_bytes = 0;

@@ -42,22 +42,122 @@ static bool load_producers(struct tier_draft *d)
            !snapshot_decode_at(&d->producers, d->catalog.producers, d->catalog.end);
 }
 
-enum err tier_draft_open(struct tier_draft *d, struct bucket_call *c)
+static void load_epochs(struct tier_draft *d)
 {
-    struct object_ref ref;
-    enum err err;
-
-    if (d->change.old_catalog.len == 0)
-        return E_OK;
-    if (!object_ref_decode(d->change.old_catalog, &ref))
-        return bucket_fail(c, E_CORRUPT_MESSAGE, "the metadata names no valid catalog");
-    if ((err = tier_catalog_read(c, &ref, &d->arena, &d->catalog)))
-        return err;
-    if (d->catalog.end != d->change.end || d->catalog.start > d->change.start || !load_producers(d))
-        return bucket_fail(c, E_CORRUPT_MESSAGE, "its catalog doesn't fit the offsets in the metadata");
-    d->catalog.topic = d->change.topic_id; /* a restored topic has a new id */
     for (int i = 0; i < d->catalog.epochs.n; i++)
         (void)epochs_assign(&d->epochs, d->catalog.epochs.v[i].epoch, d->catalog.epochs.v[i].start);
+}
+
+/* The catalog must end at `end_min` or later. */
+static enum err read_catalog(struct tier_draft *d, struct bucket_call *c, const struct object_ref *ref,
+                             int64_t end_min, struct tier_catalog *out)
+{
+    const enum err err = tier_catalog_read(c, ref, &d->arena, out);
+
+    if (!err && (out->end < end_min || out->end > d->change.end || out->start > d->change.start))
+        return bucket_fail(c, E_CORRUPT_MESSAGE, "its catalog doesn't fit the offsets in the metadata");
+    out->topic = d->change.topic_id; /* a restored topic has a new id */
+    return err;
+}
+
+static enum err read_current_catalog(struct tier_draft *d, struct bucket_call *c, struct tier_catalog *out)
+{
+    struct object_ref ref;
+
+    if (!object_ref_decode(d->change.old_catalog, &ref))
+        return bucket_fail(c, E_CORRUPT_MESSAGE, "the metadata names no valid catalog");
+    return read_catalog(d, c, &ref, d->change.end, out);
+}
+
+static enum err continue_catalog(struct tier_draft *d, struct bucket_call *c)
+{
+    load_epochs(d);
+    return load_producers(d) ? E_OK : bucket_fail(c, E_CORRUPT_MESSAGE, "its catalog has invalid producers");
+}
+
+enum err tier_draft_open(struct tier_draft *d, struct bucket_call *c)
+{
+    if (d->change.old_catalog.len == 0)
+        return E_OK;
+    return read_current_catalog(d, c, &d->catalog) ?: continue_catalog(d, c);
+}
+
+/* ---- after a loss ---- */
+
+static void rewind_to_start(struct tier_draft *d)
+{
+    d->catalog = (struct tier_catalog){.topic = d->change.topic_id,
+                                       .partition = d->change.partition_id,
+                                       .start = d->change.start,
+                                       .end = d->change.start};
+    d->is_rewound = true;
+}
+
+/* The sweep may have removed what only `previous` names. The trim leaves all that out. */
+static enum err rewind_to_previous(struct tier_draft *d, struct bucket_call *c,
+                                   const struct object_ref *previous)
+{
+    enum err err = previous ? read_catalog(d, c, previous, d->change.start + 1, &d->catalog) : E_NOENT;
+
+    if (!err)
+        err = tier_catalog_trim(c, d->stamp, &d->arena, &d->catalog, d->change.start);
+    if (object_is_lost(err)) {
+        rewind_to_start(d);
+        return E_OK;
+    }
+    d->is_rewound = !err;
+    return err ? err : continue_catalog(d, c);
+}
+
+/* Makes the page with `offset` the tail, and leaves out all that follows. If that page is lost, the tail is empty. */
+static enum err cut_after_page(struct tier_draft *d, struct bucket_call *c, int64_t offset)
+{
+    struct tier_catalog *x = &d->catalog;
+
+    for (int i = 0; i < x->pages.n; i++)
+        if (x->pages.v[i].end > offset) {
+            x->pages.n = i;
+            x->end = x->pages.v[i].first;
+            return tier_page_read(c, &x->pages.v[i], &d->arena, &x->tail);
+        }
+    return E_OK;
+}
+
+/* Leaves out the run with `offset`, and all that follows. Returns the result of reading that run. */
+static enum err cut_before_run(struct tier_draft *d, struct bucket_call *c, int64_t offset)
+{
+    struct tier_catalog *x = &d->catalog;
+    struct bytes content = {.heap = c->heap};
+    struct slice batches;
+    enum err err = E_OK;
+
+    for (int i = 0; i < x->tail.n; i++)
+        if (x->tail.v[i].end > offset) {
+            x->tail.n = i;
+            x->end = x->tail.v[i].first;
+            err = runs_read(c, &x->tail.v[i], 1, &content, &batches);
+        }
+    bytes_drop(&content);
+    return err;
+}
+
+enum err tier_draft_rewind(struct tier_draft *d, struct bucket_call *c, int64_t offset,
+                           const struct object_ref *previous)
+{
+    struct tier_catalog current;
+    enum err err = read_current_catalog(d, c, &current);
+
+    if (err)
+        return object_is_lost(err) ? rewind_to_previous(d, c, previous) : err;
+    d->catalog = d->replaced = current;
+    d->catalog.epochs = (typeof(current.epochs)){0};
+    offset = MAX(offset, d->change.start);
+    err = cut_after_page(d, c, offset) ?: cut_before_run(d, c, offset);
+    if (!object_is_lost(err))
+        return err;
+    if (d->catalog.end <= d->change.start)
+        rewind_to_start(d);
+    d->is_rewound = true;
     return E_OK;
 }
 
@@ -232,7 +332,12 @@ enum err tier_draft_write(struct tier_draft *d, struct bucket_call *c)
 
     if (change->start >= x->end)
         return E_OK;
-    if (change->old_catalog.len == 0)
+    if (d->replaced.end > 0) {
+        ASSERT(x->end == d->replaced.end);
+        d->catalog.epochs = d->replaced.epochs;
+        d->catalog.producers = d->replaced.producers;
+    }
+    if (x->pages.n == 0)
         note_oldest(d, &x->tail.v[0]);
     if ((err = tier_catalog_write(c, d->stamp, &d->arena, &d->catalog, &ref)))
         return err;

@@ -7,6 +7,10 @@
  * Leader epochs, producers and aborted transactions follow from the last catalog and from the batches. No index or snapshot on a disk is
  * believed, or needed. So a catalog may end after any batch.
  *
+ * If the bucket has lost an object, draft_rewind takes the place of draft_open. It leaves out the runs from the loss on, and the caller adds
+ * them again, up to just the old end. A draft that begins in the middle knows no producers. Its runs are right all the same, because it sees
+ * each aborted batch that they have.
+ *
  * Loop:   any, one at a time. Functions with a bucket_call wait.
  * Always: `catalog` has just the runs that were uploaded, so it may be written after an error. No run may be added then. */
 #pragma once
@@ -36,7 +40,8 @@ struct tier_draft {
 
     struct tier_catalog catalog;
     struct AlterTierRequest_Change change; /* after tier_draft_write(): what the controller has to commit */
-    int n_undecided;                       /* outcomes without a marker */
+    bool is_rewound;
+    int n_undecided; /* outcomes without a marker */
 
     /* ---- upload_draft.c's own ---- */
     struct arena arena;
@@ -46,12 +51,18 @@ struct tier_draft {
     struct producers producers;
     struct epochs epochs;
     struct bytes snapshot;
+    /* after a rewind: its epochs and producers stay right; zeroed: it is lost */
+    struct tier_catalog replaced;
 };
 
 void tier_draft_init(struct tier_draft *d, struct heap *heap, uint64_t seed, const struct image_tier *tier,
                      struct outcomes *outcomes);
 void tier_draft_drop(struct tier_draft *d);
 enum err tier_draft_open(struct tier_draft *d, struct bucket_call *c);
+/* Sets is_rewound if the run with `offset` can't be read. For a lost catalog it goes back to `previous`, from which that catalog was made,
+ * or else to the tier's start. `previous` may be NULL. */
+enum err tier_draft_rewind(struct tier_draft *d, struct bucket_call *c, int64_t offset,
+                           const struct object_ref *previous);
 
 void tier_draft_begin_run(struct tier_draft *d);
 void tier_draft_add(struct tier_draft *d, struct slice batches); /* checked ones, in their order */

@@ -86,3 +86,31 @@ struct tier_plan tier_plan(const struct tier_facts *f)
                                                         t->bytes - t->oldest_bytes + plan.local_bytes));
     return plan;
 }
+
+/* A run expires with its newest record. So sharing one keeps no record longer than an eighth of retention.ms more. */
+static bool may_share_run(const struct log_config *settings, const struct extent *first,
+                          const struct extent *next)
+{
+    return settings->retention_ms < 0 || first->max_timestamp < 0 || next->max_timestamp < 0 ||
+           next->max_timestamp - first->max_timestamp <= settings->retention_ms / 8;
+}
+
+int64_t tier_next_run_end(const struct log_config *settings, const struct extents *segments,
+                          int64_t upload_end, int *budget)
+{
+    const struct extent *v = segments->v;
+    int n_due = 0, n_small = 0, n = 1;
+    int64_t bytes;
+
+    for (; n_due < segments->n && v[n_due].base < upload_end; n_due++)
+        n_small += v[n_due].size < SMALL_PACK_BYTES;
+    if (n_due == 0)
+        return 0;
+    bytes = v[0].size;
+    while (n_small > *budget && n < n_due && bytes < SMALL_PACK_BYTES && may_share_run(settings, v, &v[n]))
+        bytes += v[n++].size;
+    if (bytes < SMALL_PACK_BYTES && *budget == 0)
+        return 0;
+    *budget -= bytes < SMALL_PACK_BYTES;
+    return v[n - 1].end < upload_end ? v[n - 1].end : upload_end;
+}

@@ -4,7 +4,9 @@
  * 2. retention.ms and retention.bytes apply to the runs in the bucket and then to the segments after them. No byte counts twice.
  * 3. An offset that neither the bucket nor the log has is a hole. Nothing is uploaded beyond it. Unless the log has deleted it on
  *    purpose, nothing expires either.
- * 4. The log's start becomes the tier's only if it is confirmed, and the bucket has nothing that this would drop. */
+ * 4. The log's start becomes the tier's only if it is confirmed, and the bucket has nothing that this would drop.
+ * 5. Each pack is a paid request, and each turn a record in the metadata. So a user has a budget of packs below SMALL_PACK_BYTES. Within the
+ *    budget a run ends with its segment, and so expires no later than the segment would. Beyond it, small segments share a run or wait. */
 #pragma once
 #include "log/extents.h"
 #include "metadata/kinds/tiers.h"
@@ -33,3 +35,9 @@ struct tier_plan tier_plan(const struct tier_facts *f);
 /* For the oldest run or segment of a partition, which `later_bytes` follow. */
 bool tier_has_expired(const struct log_config *settings, int64_t now_ms, int64_t max_timestamp,
                       int64_t later_bytes);
+
+enum { SMALL_PACK_BYTES = 1 << 20 };
+/* Rule 5: where the run ends that begins in the first of `segments`, with `upload_end` as in the plan. 0: the run must wait.
+ * A small run is paid from *budget. */
+int64_t tier_next_run_end(const struct log_config *settings, const struct extents *segments,
+                          int64_t upload_end, int *budget);

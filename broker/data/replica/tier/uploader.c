@@ -7,40 +7,51 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-enum { FAILURES_REPORTED = 2, INTERVAL_MAX_MS = INT32_MAX };
+enum {
+    FAILURES_REPORTED = 2,
+    INTERVAL_MAX_MS = INT32_MAX,
+    /* Users are told apart by a hash of their names. Two with the same hash share their turns and their budget. */
+    USER_SLOTS = 1024,
+    /* A user's budget for each look. The loops divide it, but each has at least the second number. */
+    SMALL_PACKS_PER_NODE = 32,
+    SMALL_PACKS_PER_LOOP_MIN = 4
+};
 
 struct upload_turns {
     struct heap *heap;
-    struct pool_queue gate; /* a job here takes a turn. It is paused while all are taken */
+    struct pool_queue gate;              /* a job here takes a turn. It is paused while all are taken */
+    struct pool_queue users[USER_SLOTS]; /* within the gate */
     _Atomic int n_taken;
     struct pool_queue bucket;
     _Atomic int n_reported; /* partitions */
 };
 
-/* A partition that has work. */
+/* A partition that has work. It is at the gate, has its turn, or is postponed. */
 struct due_partition {
     struct upload_task task;
-    struct list link; /* in `waiting` or `failed`, unless it has its turn */
+    struct uploader *up;
+    int user; /* its slot */
+    struct pool_job at_gate;
+    struct list link; /* in `postponed` */
     int n_failures;   /* in a row, up to FAILURES_REPORTED */
 };
 
 struct worker {
-    struct uploader *up;
     struct due_partition *due; /* NULL: it is idle */
-    struct pool_job at_gate;
     struct upload upload;
-    struct msg *stopped;
 };
 
 struct uploader {
     struct serving_loop *owner;
     struct tier_starts starts;
-    struct map due; /* by partition id */
-    struct list waiting, failed;
+    struct map due;                      /* by partition id */
+    struct list postponed;               /* until the next look */
     struct worker *workers[UPLOADS_MAX]; /* NULL: not needed so far */
+    int small_packs[USER_SLOTS];         /* what is left of each user's budget */
     struct timer timer;
     bool is_ticking, is_stopped, has_missed_bucket;
-    int64_t lag_bytes; /* its part of bucket_health's */
+    int64_t lag_bytes;   /* its part of bucket_health's */
+    struct msg *stopped; /* returned when no partition is due any more */
 };
 
 /* ---- failures ---- */
@@ -75,88 +86,143 @@ static void forget_partition(struct uploader *up, struct due_partition *d)
     map_remove(&up->due, partition_id_key(&d->task.id));
     vector_drop(up->owner->node->heap, &d->task.outcomes);
     heap_free(up->owner->node->heap, d);
+    if (up->stopped && up->due.count == 0)
+        loop_return(up->stopped);
 }
 
 /* ---- turns ---- */
 
-static void start_workers(struct uploader *up);
+static void on_turn_taken(struct msg *m);
 
 static void take_turn(struct pool_job *job)
 {
-    struct upload_turns *turns = container_of(job, struct worker, at_gate)->up->owner->node->upload_turns;
+    struct upload_turns *turns =
+        container_of(job, struct due_partition, at_gate)->up->owner->node->upload_turns;
 
     if (++turns->n_taken == UPLOADS_MAX)
         pool_queue_pause(&turns->gate);
 }
 
-static void on_turn_taken(struct msg *m)
+static void release_turn(struct upload_turns *turns)
 {
-    struct worker *w = container_of(m, struct worker, at_gate.call);
-
-    upload_start(&w->upload, &w->due->task);
+    if (turns->n_taken-- == UPLOADS_MAX)
+        pool_queue_resume(&turns->gate);
 }
 
+static void await_turn(struct due_partition *d)
+{
+    const struct serving_loop *owner = d->up->owner;
+
+    list_remove(&d->link);
+    pool_call(owner->loop, &owner->node->upload_turns->users[d->user], &d->at_gate, take_turn, on_turn_taken);
+}
+
+/* If a turn can't heal, whoever has noticed the loss reports it. The partition's other work goes on. */
 static void on_turn_ended(struct upload *u)
 {
     struct worker *w = container_of(u, struct worker, upload);
-    struct uploader *up = w->up;
-    struct upload_turns *turns = up->owner->node->upload_turns;
     struct due_partition *d = w->due;
+    struct uploader *up = d->up;
+    const bool has_failed = u->why[0] && !u->heals;
 
-    if (turns->n_taken-- == UPLOADS_MAX)
-        pool_queue_resume(&turns->gate);
+    release_turn(up->owner->node->upload_turns);
     w->due = NULL;
-    if (up->is_stopped || (!u->why[0] && !u->has_committed)) {
+    if (up->is_stopped) {
         forget_partition(up, d);
-    } else if (u->why[0]) {
+    } else if (has_failed) {
         count_failure(up, d, u->why);
-        list_add(&up->failed, &d->link);
-    } else {
-        if (!d->task.has_trimmed)
+        list_add(&up->postponed, &d->link);
+    } else if (u->has_committed || u->heals) {
+        if (u->has_committed && !d->task.has_trimmed)
             clear_failures(up, d);
-        list_add(&up->waiting, &d->link);
+        d->task.suspect = u->heals ? -1 : d->task.suspect;
+        await_turn(d);
+    } else if (d->task.suspect >= 0) {
+        list_add(&up->postponed, &d->link);
+    } else {
+        forget_partition(up, d);
     }
-    if (w->stopped)
-        loop_return(w->stopped);
-    start_workers(up);
 }
 
-static void start_workers(struct uploader *up)
+/* A loop has a worker for each turn of the node. */
+static struct worker *find_idle_worker(struct uploader *up)
 {
     struct node *node = up->owner->node;
+    int i = 0;
 
-    for (int i = 0; i < UPLOADS_MAX && !list_empty(&up->waiting); i++) {
-        struct worker *w = up->workers[i];
+    while (up->workers[i] && up->workers[i]->due) {
+        i++;
+        ASSERT(i < UPLOADS_MAX);
+    }
+    if (!up->workers[i]) {
+        up->workers[i] = heap_alloc(node->heap, sizeof(struct worker));
+        upload_init(&up->workers[i]->upload, up->owner, &node->upload_turns->bucket, on_turn_ended);
+    }
+    return up->workers[i];
+}
 
-        if (!w) {
-            w = up->workers[i] = heap_alloc(node->heap, sizeof(*w));
-            w->up = up;
-            upload_init(&w->upload, up->owner, &node->upload_turns->bucket, on_turn_ended);
-        }
-        if (w->due)
-            continue;
-        w->due = list_first(&up->waiting, struct due_partition, link);
-        list_remove(&w->due->link);
-        pool_call(up->owner->loop, &node->upload_turns->gate, &w->at_gate, take_turn, on_turn_taken);
+static void on_turn_taken(struct msg *m)
+{
+    struct due_partition *d = container_of(m, struct due_partition, at_gate.call);
+    struct uploader *up = d->up;
+    const struct partition *p = partition_find_loaded(up->owner->partitions, &d->task.id);
+
+    if (up->is_stopped) {
+        release_turn(up->owner->node->upload_turns);
+        forget_partition(up, d);
+    } else if (p && upload_must_wait(&d->task, p)) {
+        release_turn(up->owner->node->upload_turns);
+        list_add(&up->postponed, &d->link);
+    } else {
+        struct worker *w = find_idle_worker(up);
+
+        w->due = d;
+        upload_start(&w->upload, &d->task);
     }
 }
 
 /* ---- finding work ---- */
 
+static struct due_partition *add_partition(struct uploader *up, const struct partition *p)
+{
+    const struct image_topic *topic = image_topic_by_id(up->owner->image, p->id.topic_id);
+    struct due_partition *d = heap_alloc(up->owner->node->heap, sizeof(*d));
+
+    d->up = up;
+    d->user = topic ? (int)(map_hash(0, topic->owner) % USER_SLOTS) : 0;
+    d->task = (struct upload_task){.id = p->id,
+                                   .leader_epoch = p->rep.leader_epoch,
+                                   .small_packs = &up->small_packs[d->user],
+                                   .suspect = -1};
+    list_init(&d->link);
+    map_put(&up->due, partition_id_key(&d->task.id), d);
+    return d;
+}
+
 static void queue_partition(struct uploader *up, const struct partition *p)
 {
     const struct node *node = up->owner->node;
-    struct due_partition *d;
 
     if (!node->bucket && !up->has_missed_bucket)
         TRACE(node->io, bucket_problem_began, "uploading to tiered storage", "this broker has no bucket.url");
     up->has_missed_bucket = !node->bucket;
-    if (!node->bucket || map_get(&up->due, partition_id_key(&p->id)))
+    if (node->bucket && !map_get(&up->due, partition_id_key(&p->id)))
+        await_turn(add_partition(up, p));
+}
+
+/* A reader that meets a loss calls this every second, so the partition waits for the next look. */
+void tier_suspect_loss(const struct partition *p, int64_t offset)
+{
+    struct uploader *up = p->all->owner->uploader;
+    struct due_partition *d;
+
+    if (!partition_leads_tier(p) || up->is_stopped || !up->owner->node->bucket)
         return;
-    d = heap_alloc(node->heap, sizeof(*d));
-    d->task = (struct upload_task){.id = p->id, .leader_epoch = p->rep.leader_epoch};
-    map_put(&up->due, partition_id_key(&d->task.id), d);
-    list_add(&up->waiting, &d->link);
+    if (!(d = map_get(&up->due, partition_id_key(&p->id)))) {
+        d = add_partition(up, p);
+        list_add(&up->postponed, &d->link);
+    }
+    d->task.suspect = MAX(offset, 0);
 }
 
 /* Returns its lag. */
@@ -182,22 +248,28 @@ static void set_timer(struct uploader *up)
     timer_set(up->owner->loop, &up->timer, loop_now(up->owner->loop) + MIN(ms, INTERVAL_MAX_MS) * NS_PER_MS);
 }
 
+static void renew_budgets(struct uploader *up)
+{
+    const int budget = MAX(SMALL_PACKS_PER_NODE / up->owner->node->serving->n, SMALL_PACKS_PER_LOOP_MIN);
+
+    for (int i = 0; i < USER_SLOTS; i++)
+        up->small_packs[i] = budget;
+}
+
 static void look_at_partitions(struct timer *t)
 {
     struct uploader *up = container_of(t, struct uploader, timer);
     struct bucket_health *health = up->owner->node->bucket_health;
     int64_t lag_bytes = 0;
 
+    renew_budgets(up);
+    list_each_safe (it, &up->postponed)
+        await_turn(container_of(it, struct due_partition, link));
     list_each (it, &up->owner->partitions->loaded)
         lag_bytes += look_at_partition(up, container_of(it, struct partition, link));
     if (health)
         health->upload_lag_bytes += lag_bytes - up->lag_bytes;
     up->lag_bytes = lag_bytes;
-    list_each_safe (it, &up->failed) {
-        list_remove(it);
-        list_add(&up->waiting, it);
-    }
-    start_workers(up);
     set_timer(up);
 }
 
@@ -220,11 +292,12 @@ void uploader_on_new_image(struct uploader *up, const struct published *old, con
 {
     if (up->is_stopped || (!up->owner->node->bucket && now->image->tiers.count == 0))
         return;
-    if (!up->is_ticking && image_feature(now->image, FEATURE_WEIR) >= WEIR_VERSION_TIERS)
+    if (!up->is_ticking && image_feature(now->image, FEATURE_WEIR) >= WEIR_VERSION_TIERS) {
+        renew_budgets(up);
         set_timer(up);
+    }
     if (old)
         image_diff(old->image, now->image, &(struct image_diff){.tier = on_tier_changed, .arg = up});
-    start_workers(up);
 }
 
 void tier_delete_before(struct partition *p, int64_t offset)
@@ -241,6 +314,8 @@ struct upload_turns *upload_turns_new(struct node *node)
 
     turns->heap = node->heap;
     pool_queue_init(&turns->gate, node->pool, 1);
+    for (int i = 0; i < USER_SLOTS; i++)
+        pool_queue_init_within(&turns->users[i], &turns->gate, 1);
     pool_queue_init(&turns->bucket, node->pool, UPLOADS_MAX);
     return turns;
 }
@@ -258,8 +333,7 @@ struct uploader *uploader_new(struct serving_loop *owner)
     up->owner = owner;
     tier_starts_init(&up->starts, owner, seed);
     map_init(&up->due, owner->node->heap, seed);
-    list_init(&up->waiting);
-    list_init(&up->failed);
+    list_init(&up->postponed);
     list_init(&up->timer.link);
     up->timer.fire = look_at_partitions;
     return up;
@@ -271,15 +345,12 @@ void uploader_stop(struct uploader *up, struct msg *call)
 
     up->is_stopped = true;
     timer_stop(&up->timer);
-    list_each_safe (it, &up->waiting)
+    list_each_safe (it, &up->postponed)
         forget_partition(up, container_of(it, struct due_partition, link));
-    list_each_safe (it, &up->failed)
-        forget_partition(up, container_of(it, struct due_partition, link));
-    for (int i = 0; i < UPLOADS_MAX && up->workers[i]; i++) {
-        if (up->workers[i]->due)
-            up->workers[i]->stopped = call_group_add(g, NULL);
+    if (up->due.count > 0)
+        up->stopped = call_group_add(g, NULL);
+    for (int i = 0; i < UPLOADS_MAX && up->workers[i]; i++)
         upload_stop(&up->workers[i]->upload, call_group_add(g, NULL));
-    }
     tier_starts_stop(&up->starts, call_group_add(g, NULL));
     call_group_close(g);
 }

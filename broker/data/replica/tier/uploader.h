@@ -5,9 +5,11 @@
  *                                              hole_reader.h    what its log lacks
  *
  * Loop:   the partitions'.
- * Memory: nothing for a partition without work. A node runs UPLOADS_MAX turns at a time, and its loops get them in order.
- * Order:  a partition that has made progress queues again at once. After a failure it waits for the next look, and the second failure in
- *         a row is reported as BUCKET_UPLOADS. */
+ * Memory: nothing for a partition without work. A node runs UPLOADS_MAX turns at a time.
+ * Order:  1. The owners of the topics take turns, across all loops. So a partition waits for at most one turn of each other user.
+ *         2. A partition that has made progress queues again at once. After a failure it waits for the next look, and the second failure in
+ *            a row is reported as BUCKET_UPLOADS.
+ *         3. Each look renews the users' budgets of small packs (upload_rules.h). Partitions that have waited for one go first. */
 #pragma once
 #include "broker/node/node.h"
 

@@ -1,9 +1,12 @@
 /* The logs of a tiered partition, on whole nodes. Node 0 leads at first. Each batch is the first of another producer. */
-#include "broker/data/replica/partitions.h"
+#include "broker/data/replica/log_mark.h"
 #include "broker/data/replica/tier/tier.h"
+#include "broker/node/bucket_health.h"
+#include "bucket/format/object.h"
 #include "log/past.h"
 #include "proto/schema/AlterReplicaLogDirs.h"
 #include "proto/schema/AlterTier.h"
+#include "proto/schema/DeleteRecords.h"
 #include "proto/schema/Fetch.h"
 #include "proto/schema/Produce.h"
 #include "proto/schema/Scrub.h"
@@ -11,6 +14,7 @@
 #include "proto/scrub_codes.h"
 #include "tests/sim/bucket/s3_server.h"
 #include "tests/unit/broker/support/replicated_topic.h"
+#include <stdio.h>
 
 enum { BATCHES = 13, TIERED = 12 /* in four segments */, SETTLE_MS = 3000, RETRIES_MS = 30000 };
 
@@ -443,11 +447,11 @@ TEST(local_tier, follower_rejoins_if_it_is_turned_off_during_a_restart)
     end(&w);
 }
 
-/* Returns a hash of the batches that a consumer gets from node 1. */
-static uint64_t fetch_hash(struct world *w, int64_t offset)
+/* Returns a hash of the batches that a consumer gets from node i. */
+static uint64_t fetch_hash(struct world *w, int i, int64_t offset)
 {
-    struct FetchRequest *in = wire_in(&w->nodes.requests[1], API_Fetch);
-    struct arena *a = &w->nodes.requests[1].arena;
+    struct FetchRequest *in = wire_in(&w->nodes.requests[i], API_Fetch);
+    struct arena *a = &w->nodes.requests[i].arena;
 
     PROTO_ARRAY_NEW(a, FetchRequest_FetchTopic, in->topics, 1);
     PROTO_ARRAY_NEW(a, FetchRequest_FetchPartition, in->topics.v->partitions, 1);
@@ -456,7 +460,7 @@ static uint64_t fetch_hash(struct world *w, int64_t offset)
     in->topics.v->topic_id = w->topic;
     in->topics.v->partitions.v->fetch_offset = offset;
     in->topics.v->partitions.v->partition_max_bytes = 1;
-    const struct FetchResponse *out = three_nodes_request(&w->nodes, 1, in);
+    const struct FetchResponse *out = three_nodes_request(&w->nodes, i, in);
     CHECK(out->responses.v->partitions.v->records.len > 0);
     return sim_hash(out->responses.v->partitions.v->records);
 }
@@ -487,7 +491,7 @@ TEST_EACH(local_tier, bucket_repairs_a_segment_that_straddles_the_end, FLIPS)
     CHECK_EQ(partition_tier(replica(&w, 1))->end, TIERED + 3);
     CHECK_EQ(sim_file_size(w.nodes.sim, 2, segment), IN_SEGMENT * batch_bytes);
     for (int i = 0; i < IN_SEGMENT; i++)
-        hashes[i] = fetch_hash(&w, TIERED + i);
+        hashes[i] = fetch_hash(&w, 1, TIERED + i);
 
     CHECK_OK(sim_file_flip(w.nodes.sim, 2, segment, batch_bytes + row->byte, 1));
     struct ScrubRequest *in = wire_in(&w.nodes.requests[1], API_Scrub);
@@ -497,7 +501,285 @@ TEST_EACH(local_tier, bucket_repairs_a_segment_that_straddles_the_end, FLIPS)
     CHECK_EQ(partition_damage(replica(&w, 1))->n, 0);
     CHECK(three_nodes_log_count(&w.nodes, 1, TR_tier_repairs_log) > 0);
     for (int i = 0; i < IN_SEGMENT; i++)
-        CHECK(fetch_hash(&w, TIERED + i) == hashes[i]);
+        CHECK(fetch_hash(&w, 1, TIERED + i) == hashes[i]);
     CHECK_EQ(send_batch(&w, 1, w.producers), TIERED + IN_SEGMENT);
+    end(&w);
+}
+
+/* ---- the bucket loses objects ---- */
+
+enum { KEY_MAX = 300, PER_RUN = 3 };
+
+/* Gives the key of the pack that begins at this offset. */
+static const char *find_pack(const struct world *w, int64_t offset, char key[KEY_MAX])
+{
+    struct batch_view v;
+
+    key[0] = 0;
+    for (int i = 0; i < s3_server_count(w->server); i++) {
+        const struct s3_object *o = s3_server_at(w->server, i);
+
+        if (strstr(o->key, "/packs/") && !batch_view(slice_of(o->content.p + 8, o->content.len - 8), &v) &&
+            v.base_offset == offset)
+            (void)snprintf(key, KEY_MAX, "%s", o->key);
+    }
+    CHECK(key[0]);
+    return key;
+}
+
+static void remove_objects(struct world *w, const char *part)
+{
+    for (int i = 0; i < s3_server_count(w->server);)
+        if (strstr(s3_server_at(w->server, i)->key, part)) {
+            s3_server_remove(w->server, s3_server_at(w->server, i)->key);
+            i = 0;
+        } else {
+            i++;
+        }
+}
+
+static void remove_catalog(struct world *w)
+{
+    char name[BUCKET_NAME_MAX];
+    struct object_ref ref;
+
+    CHECK(object_ref_decode(partition_tier(replica(w, 0))->catalog, &ref));
+    remove_objects(w, object_name(&ref.id, name));
+}
+
+static const char *read_problem(const struct world *w, int i)
+{
+    return w->nodes.v[i]->node->bucket_health->problems[BUCKET_READS].text;
+}
+
+/* Node 1 has only the bucket for the offsets from `first` to `end`, and serves them all. */
+static void check_bucket_serves(struct world *w, int64_t first, int64_t end)
+{
+    move_to_node_1(w);
+    three_nodes_run(&w->nodes, SETTLE_MS);
+    CHECK(partition_local_start(replica(w, 1)) >= end);
+    for (int64_t offset = first; offset < end; offset++)
+        (void)fetch_hash(w, 1, offset);
+    CHECK_STR(read_problem(w, 1), "");
+}
+
+static const enum loss { MISSING, CUT_SHORT, ARCHIVED } LOSSES[] = {MISSING, CUT_SHORT, ARCHIVED};
+
+/* Before local retention deletes a segment, a lost pack is back under its name, with the same bytes and without a new catalog. */
+TEST_EACH(local_tier, retention_puts_a_lost_pack_back, LOSSES)
+{
+    char key[KEY_MAX];
+    struct world w;
+
+    begin(&w, 1);
+    const struct slice content = s3_server_find(w.server, find_pack(&w, PER_RUN, key))->content;
+    const uint64_t hash = sim_hash(content), catalog = sim_hash(partition_tier(replica(&w, 0))->catalog);
+    if (*row == MISSING)
+        s3_server_remove(w.server, key);
+    else if (*row == CUT_SHORT)
+        s3_server_put(w.server, key, SLICE("weir"));
+    else
+        s3_server_archive(w.server, key, true);
+    set(&w, "local.retention.bytes", "1");
+    CHECK_EQ(partition_local_start(replica(&w, 0)), TIERED);
+    CHECK(s3_server_find(w.server, key) && !s3_server_find(w.server, key)->is_archived);
+    CHECK(sim_hash(s3_server_find(w.server, key)->content) == hash);
+    CHECK(sim_hash(partition_tier(replica(&w, 0))->catalog) == catalog);
+    end(&w);
+}
+
+/* The leader has offloaded its records, and node 1 hasn't, because it can't reach the bucket. */
+static void begin_with_last_copy_on_follower(struct world *w)
+{
+    begin(w, 2);
+    s3_server_outage(w->server, 2, S3_REFUSES);
+    set(w, "local.retention.bytes", "1");
+    CHECK_EQ(partition_local_start(replica(w, 0)), TIERED);
+    remove_objects(w, "/packs/");
+}
+
+/* A follower that has the last copy uploads it before it deletes it. */
+TEST(local_tier, follower_puts_lost_packs_back)
+{
+    struct world w;
+
+    begin_with_last_copy_on_follower(&w);
+    s3_server_outage(w.server, 2, S3_UP);
+    three_nodes_run(&w.nodes, 3 * SETTLE_MS);
+    check_bucket_serves(&w, 0, TIERED);
+    end(&w);
+}
+
+/* A read that meets a lost pack has the leader upload the records again, from the replica that still has them. */
+TEST(local_tier, a_read_heals_from_a_follower)
+{
+    struct world w;
+
+    begin_with_last_copy_on_follower(&w);
+    (void)fetch_hash(&w, 0, PER_RUN);
+    end(&w);
+}
+
+/* A follower that must start anew at the tier's end first uploads what only it has. */
+TEST(local_tier, lagging_follower_puts_lost_packs_back)
+{
+    char key[KEY_MAX];
+    struct world w;
+
+    begin(&w, 3);
+    three_nodes_stop(&w.nodes, 1);
+    set(&w, "local.retention.bytes", "1");
+    produce(&w, 0, TIERED);
+    s3_server_remove(w.server, find_pack(&w, PER_RUN, key));
+    start(&w, 1);
+    CHECK_EQ(three_nodes_log_count(&w.nodes, 1, TR_tier_restarts_log), 1);
+    CHECK(s3_server_find(w.server, key));
+    CHECK_EQ(three_nodes_log_count(&w.nodes, 1, TR_log_set_aside_committed), 0);
+    end(&w);
+}
+
+/* If that follower has only a part of a lost pack, it sets that part aside. */
+TEST(local_tier, lagging_follower_sets_its_last_copy_aside)
+{
+    char key[KEY_MAX];
+    struct world w;
+
+    begin(&w, 3);
+    three_nodes_stop(&w.nodes, 1);
+    set(&w, "local.retention.bytes", "1");
+    produce(&w, 0, TIERED);
+    s3_server_remove(w.server, find_pack(&w, TIERED, key));
+    start(&w, 1);
+    CHECK_EQ(partition_hw(replica(&w, 1)), BATCHES + TIERED);
+    CHECK(three_nodes_log_count(&w.nodes, 1, TR_log_set_aside_committed) > 0);
+    end(&w);
+}
+
+/* A new replica begins at the tier's end, so the old one is deleted only when the bucket has its records. */
+TEST(local_tier, move_heals_before_it_ends)
+{
+    struct world w;
+
+    begin(&w, 1);
+    remove_objects(&w, "/packs/");
+    check_bucket_serves(&w, 0, TIERED);
+    end(&w);
+}
+
+static const char *const LOST_FOLDERS[] = {"/catalogs/", "/pages/", "/"};
+
+/* The leader uploads the records of a lost catalog or page again. The catalog still knows the producers afterwards. */
+TEST_EACH(local_tier, leader_replaces_lost_lists, LOST_FOLDERS)
+{
+    const int batches = strstr(*row, "pages") ? 260 * PER_RUN : 0;
+    struct world w;
+
+    begin(&w, 1);
+    for (int i = 0; i < batches; i += 2 * PER_RUN) {
+        for (int k = 0; k < 2 * PER_RUN; k++)
+            CHECK(send_batch(&w, 0, w.producers++) >= 0);
+        three_nodes_run(&w.nodes, 200);
+    }
+    three_nodes_run(&w.nodes, SETTLE_MS);
+    remove_objects(&w, *row);
+    set(&w, "local.retention.bytes", "1");
+    three_nodes_run(&w.nodes, SETTLE_MS);
+    CHECK_EQ(partition_local_start(replica(&w, 0)), TIERED + batches);
+    CHECK(three_nodes_log_count(&w.nodes, 0, TR_tier_heals_bucket) > 0);
+    check_bucket_serves(&w, 0, TIERED);
+    check_past(&w, 1, TIERED + batches);
+    end(&w);
+}
+
+/* The disk has only the newest records of a lost catalog. The catalog before it has the others. */
+TEST(local_tier, lost_catalog_is_continued_from_the_previous_one)
+{
+    struct world w;
+
+    begin(&w, 1);
+    set(&w, "local.retention.bytes", "1");
+    set(&w, "local.retention.bytes", "1000000");
+    produce(&w, 0, PER_RUN);
+    remove_catalog(&w);
+    produce(&w, 0, PER_RUN);
+    check_bucket_serves(&w, 0, TIERED + 2 * PER_RUN);
+    end(&w);
+}
+
+static void delete_before(struct world *w, int64_t offset)
+{
+    struct DeleteRecordsRequest *in = wire_in(&w->nodes.requests[0], API_DeleteRecords);
+    struct DeleteRecordsRequest_DeleteRecordsPartition part = {.offset = offset};
+    struct DeleteRecordsRequest_DeleteRecordsTopic topic = {.name = SLICE("t"), .partitions = {&part, 1}};
+
+    *in = (struct DeleteRecordsRequest){.topics = {&topic, 1}, .timeout_ms = SETTLE_MS};
+    (void)three_nodes_request(&w->nodes, 0, in);
+    three_nodes_run(&w->nodes, 3 * SETTLE_MS);
+}
+
+/* A loss that can't heal keeps the records on the disk, and their replica in its place. The way out that the broker names ends both. */
+TEST(local_tier, unhealed_loss_keeps_the_last_copy)
+{
+    struct world w;
+
+    begin(&w, 1);
+    set(&w, "local.retention.bytes", "1000");
+    remove_objects(&w, "/catalogs/");
+    set(&w, "local.retention.bytes", "1");
+    CHECK_EQ(three_nodes_reassign(&w.nodes, 0, (struct ids){(int32_t[]){2, 3}, 2}), 0);
+    three_nodes_run(&w.nodes, RETRIES_MS);
+    CHECK_EQ(partition_local_start(replica(&w, 0)), TIERED - PER_RUN);
+    CHECK(strstr(read_problem(&w, 0), "delete the records before offset 9"));
+    delete_before(&w, TIERED - PER_RUN);
+    three_nodes_wait_reassigned(&w.nodes, 0);
+    CHECK_STR(read_problem(&w, 0), "");
+    check_bucket_serves(&w, TIERED - PER_RUN, TIERED);
+    end(&w);
+}
+
+static void count_request(void *count, int node, enum s3_action action, const char *key, struct slice content)
+{
+    ++*(int *)count;
+}
+
+struct recheck {
+    struct msg msg;
+    struct world *world;
+};
+
+static void recheck(struct msg *m)
+{
+    partition_recheck_tier(replica(container_of(m, struct recheck, msg)->world, 0));
+}
+
+static void post_recheck(struct loop *loop, void *arg)
+{
+    struct recheck *r = arg;
+
+    loop_post(partition_loop(r->world->nodes.v[0]->node, SLICE("t"), 0)->loop, &r->msg, recheck);
+}
+
+static void recheck_on_its_loop(struct world *w)
+{
+    struct recheck r = {.world = w};
+
+    CHECK(sim_call(w->nodes.sim, w->nodes.v[0]->node->io, LOOP_DISK, post_recheck, &r));
+    three_nodes_run(&w->nodes, SETTLE_MS);
+}
+
+/* partition_recheck_tier() heals long before retention is due, and a second call costs no request. */
+TEST(local_tier, recheck_heals_and_is_cheap_to_repeat)
+{
+    char key[KEY_MAX];
+    struct world w;
+    int requests = 0;
+
+    begin(&w, 1);
+    s3_server_remove(w.server, find_pack(&w, PER_RUN, key));
+    recheck_on_its_loop(&w);
+    CHECK(s3_server_find(w.server, key));
+    s3_server_watch(w.server, count_request, &requests);
+    recheck_on_its_loop(&w);
+    CHECK_EQ(requests, 0);
     end(&w);
 }

@@ -105,3 +105,23 @@ TEST(upload_rules, the_first_start_is_confirmed)
     w.f.is_start_confirmed = true;
     CHECK_EQ(tier_plan(&w.f).start, 20);
 }
+
+static const struct {
+    int budget;
+    int64_t second_size, retention_ms, end;
+    int budget_left;
+} RUNS[] = {{2, 100, -1, 30, 1},  {1, 100, -1, 40, 0}, {0, 100, -1, 0, 0}, {0, SMALL_PACK_BYTES, -1, 40, 0},
+            {1, 100, 800, 40, 0}, {1, 100, 799, 30, 0}};
+
+/* Within the budget, a run ends with its segment. Beyond it, small segments of about the same age share a run, or wait. */
+TEST_EACH(upload_rules, small_segments_share_a_run_or_wait, RUNS)
+{
+    int budget = row->budget;
+    struct world w;
+
+    begin(&w);
+    w.v[1].size = row->second_size;
+    w.settings.retention_ms = row->retention_ms;
+    CHECK_EQ(tier_next_run_end(&w.settings, &w.segments, 40, &budget), row->end);
+    CHECK_EQ(budget, row->budget_left);
+}

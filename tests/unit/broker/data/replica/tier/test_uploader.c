@@ -396,3 +396,36 @@ TEST_EACH(uploader, deleted_damage_is_passed, DAMAGED_BYTES)
     CHECK_EQ(tier(&w, 0)->end, 2 * PER_SEGMENT);
     end(&w);
 }
+
+static int count_packs(const struct world *w)
+{
+    int n = 0;
+
+    for (int i = 0; i < s3_server_count(w->server); i++)
+        n += strstr(s3_server_at(w->server, i)->key, "/packs/") != NULL;
+    return n;
+}
+
+/* Many tiny segments of one user cost a few packs for each look, and are all uploaded in the end. */
+TEST(uploader, tiny_segments_have_a_budget)
+{
+    enum { PARTITIONS = 60, SEGMENTS = 4, BUDGET = 32 };
+    struct world w;
+    int tiered = 0;
+
+    begin(&w, PARTITIONS, 1, "remote.log.manager.task.interval.ms=10000");
+    for (int i = 0; i < PARTITIONS * SEGMENTS * PER_SEGMENT / 2; i++)
+        three_nodes_produce(&w.nodes, 0, w.topic, i % PARTITIONS, 2);
+    three_nodes_set(&w.nodes, SETTING_TIERED, "true");
+    for (int looks = 0; tiered < PARTITIONS; looks++) {
+        const int before = count_packs(&w);
+
+        CHECK(looks < PARTITIONS * SEGMENTS / BUDGET + 3);
+        three_nodes_run(&w.nodes, 10000);
+        CHECK(count_packs(&w) - before <= 2 * BUDGET);
+        tiered = 0;
+        for (int p = 0; p < PARTITIONS && looks > 0; p++)
+            tiered += tier(&w, p)->end == (SEGMENTS - 1) * PER_SEGMENT;
+    }
+    end(&w);
+}

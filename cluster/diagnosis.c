@@ -876,19 +876,37 @@ static void bucket_check(struct examination *x)
     (void)add_bucket_problem(x, FINDING_REMOVAL_HELD);
 }
 
+static bool add_brokers_without_bucket(struct examination *x)
+{
+    const struct view *v = x->view;
+    struct subjects s = {0};
+
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
+        if (!b->fenced && b->lacks_bucket)
+            SUBJECT_PRINTF(x, &s, "%d", b->id);
+    add_cause(x, FINDING_BROKER_LACKS_BUCKET, &s, NULL);
+    return s.n > 0;
+}
+
 static void backup_check(struct examination *x)
 {
     const struct NodeStatusResponse_BucketStatus *b = view_backup(x->view);
 
     if (!b)
         return;
-    const enum finding_id cause = x->causes[FINDING_BUCKET_FAILS].what ? FINDING_BUCKET_FAILS : NO_FINDING;
+    const enum finding_id cause = add_brokers_without_bucket(x)          ? FINDING_BROKER_LACKS_BUCKET
+                                  : x->causes[FINDING_BUCKET_FAILS].what ? FINDING_BUCKET_FAILS
+                                                                         : NO_FINDING;
     const bool is_given_up = b->point_problem.len > 0;
     const struct values values = {1, text_of_duration(x->arena, b->point_age_ms / 1000),
                                   is_given_up ? arena_str(x->arena, b->point_problem)
-                                              : "records are still being uploaded"};
+                                  : cause == FINDING_BROKER_LACKS_BUCKET
+                                      ? "the broker that should write them can't"
+                                      : "records are still being uploaded"};
 
-    if (b->point_age_ms / finding_kinds[FINDING_RESTORE_POINT_OLD].limit > b->point_interval_ms)
+    if (b->is_point_broken)
+        add_finding(x, cause, FINDING_RESTORE_POINT_BROKEN, values);
+    else if (b->point_age_ms / finding_kinds[FINDING_RESTORE_POINT_OLD].limit > b->point_interval_ms)
         add_finding(x, cause, FINDING_RESTORE_POINT_OLD, values);
     else if (is_given_up)
         add_finding(x, cause, FINDING_RESTORE_POINT_GIVEN_UP, values);

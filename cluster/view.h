@@ -51,7 +51,8 @@ struct view_broker {
     const struct NodeStatusResponse_StateUse *state;
     int n_state;
     const struct NodeStatusResponse_BucketStatus *bucket; /* NULL: it hasn't reported */
-    int restoring_topics;                                 /* that have restore.point */
+    bool lacks_bucket;
+    int restoring_topics; /* that have restore.point */
     struct slice first_restoring_topic;
     int32_t purges_awaiting_backup, purges_awaiting_followers, awaited_follower; /* as in NodeStatus */
     struct view_names full_dirs, hanging_dirs, late_threads;

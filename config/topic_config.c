@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "config/rows.h"
 #include "metadata/kinds/tiers.h"
+#include "proto/restore_codes.h"
 #include <limits.h>
 
 enum { ENTRIES_MAX = 64 }; /* more than there are topic settings */
@@ -27,6 +28,13 @@ static int collect_own_settings(const struct image *image, struct slice topic,
 static bool is_being_restored(struct settings topic)
 {
     return setting_str(topic, T_restore_point).len > 0;
+}
+
+bool cluster_is_being_restored(const struct image *image)
+{
+    const struct slice progress = image_config(image, CONFIG_BROKER, SLICE(""), SETTING_RESTORE_PROGRESS);
+
+    return progress.len > 0 && !slice_starts_with(progress, "finished ");
 }
 
 bool topic_is_being_restored(const struct config *config, const struct image *image, struct slice topic)

@@ -11,6 +11,7 @@ bool registry_topic_asks_for_deletion(const struct config *config, const struct 
 bool config_has_bucket(const struct config *c);
 
 bool topic_has_settings(const struct image *image, struct slice topic);
+bool cluster_is_being_restored(const struct image *image); /* as a whole */
 bool topic_is_being_restored(const struct config *config, const struct image *image, struct slice topic);
 /* What the topic's logs obey. log/ stands below config/, so it gets its settings as a struct. */
 void topic_log_config(const struct config *config, const struct image *image, struct slice topic,

@@ -1,6 +1,7 @@
 #include "base/text/prometheus.h"
 #include "base/text/utf8.h"
 #include <inttypes.h>
+#include <math.h>
 
 /* In a label's value, backslashes, quotes and line feeds are escaped. Prometheus refuses a whole page that isn't UTF-8, so any other
  * byte that isn't printable becomes the text \xff, which keeps different names apart. */
@@ -28,6 +29,8 @@ void prometheus_write_value(struct bytes *to, double v)
 {
     if (v > -0x1p63 && v < 0x1p63 && v == (double)(int64_t)v)
         bytes_printf(to, " %" PRId64 "\n", (int64_t)v);
+    else if (v == INFINITY)
+        bytes_printf(to, " +Inf\n");
     else
         bytes_printf(to, " %.10g\n", v);
 }

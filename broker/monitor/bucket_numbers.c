@@ -24,15 +24,14 @@ const struct bucket_numbers *bucket_numbers_read(const struct node *node, const 
     b->seconds_until_full = health->seconds_until_full;
     b->points_written = health->points_written;
     b->points_given_up = health->points_given_up;
+    b->partial_points_written = health->partial_points_written;
+    b->uploaded_bytes = health->uploaded_bytes;
+    b->renewed_bytes = health->renewed_bytes;
 
-    int64_t owned_since_ms = health->points_owned_since_ms, point_ms = health->last_point_ms;
-    if (owned_since_ms) {
-        int64_t since_ms = point_ms ? point_ms : owned_since_ms;
-
-        b->point_interval_ms = config_int(config, C_backup_interval_ms);
-        b->has_point = point_ms != 0;
-        b->point_age_ms = now_ms > since_ms ? now_ms - since_ms : 0;
-    }
+    const struct complete_point point = complete_point_get(node);
+    b->point_interval_ms = config_int(config, C_backup_interval_ms);
+    b->point_state = point.state;
+    b->point_age_ms = now_ms > point.ms ? now_ms - point.ms : 0;
     return b;
 }
 
@@ -47,6 +46,7 @@ void bucket_numbers_report(const struct bucket_numbers *b, struct NodeStatusResp
         .hold_reason = SLICE(b->problems[BUCKET_HOLD].text),
         .seconds_until_full = b->seconds_until_full,
         .point_interval_ms = b->point_interval_ms,
-        .has_point = b->has_point,
+        .has_point = b->point_state == POINT_KNOWN,
+        .is_point_broken = b->point_state == POINT_BROKEN,
         .point_age_ms = b->point_age_ms};
 }

@@ -10,10 +10,11 @@ struct bucket_numbers {
     struct bucket_counts counts;
     struct bucket_problem problems[BUCKET_TASKS];
     int64_t upload_lag_bytes, cache_bytes, seconds_until_full;
-    int64_t points_written, points_given_up;
-    int64_t point_interval_ms; /* 0: this broker doesn't write the restore points */
-    bool has_point;
-    int64_t point_age_ms; /* without a point: how long this broker has tried to write one */
+    int64_t points_written, partial_points_written, points_given_up;
+    int64_t uploaded_bytes, renewed_bytes;
+    int64_t point_interval_ms; /* 0: the backup is off */
+    enum point_state point_state;
+    int64_t point_age_ms; /* of struct complete_point */
 };
 
 /* NULL: the node has no bucket. `config` is that of the newest image, or NULL. */

@@ -142,9 +142,10 @@ static void add_bucket(struct node_report *r, const struct node *node, const str
 {
     const struct bucket_numbers *bucket = bucket_numbers_read(node, config, &r->arena);
 
+    r->out.lacks_bucket = !node->bucket && config_is_broker(node->config);
     if (bucket)
         bucket_numbers_report(bucket, &r->out);
-    else if (!node->bucket && config_is_broker(node->config) && image && image->tiers.count > 0)
+    else if (r->out.lacks_bucket && image && image->tiers.count > 0)
         r->out.bucket.failure = SLICE("it has no bucket.url, but the cluster has tiered topics");
 }
 

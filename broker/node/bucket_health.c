@@ -37,3 +37,20 @@ struct bucket_problem bucket_problem_get(const struct node *node, enum bucket_ta
     io_unlock(node->io);
     return problem;
 }
+
+void complete_point_set(struct node *node, struct complete_point point)
+{
+    io_lock(node->io);
+    if (point.state == POINT_UNKNOWN && !point.ms)
+        point.ms = node->bucket_health->point.ms;
+    node->bucket_health->point = point;
+    io_unlock(node->io);
+}
+
+struct complete_point complete_point_get(const struct node *node)
+{
+    io_lock(node->io);
+    const struct complete_point point = node->bucket_health->point;
+    io_unlock(node->io);
+    return point;
+}

@@ -321,6 +321,7 @@ static enum err open_bucket(struct server *s, const char *folder)
     if (!n->bucket)
         return E_INVALID_CONFIG;
     n->bucket_health = arena_alloc(&s->arena, sizeof(*n->bucket_health));
+    n->bucket_health->point.ms = io_wall_ms(n->io);
     return E_OK;
 }
 

@@ -113,14 +113,14 @@ static enum err check_object(struct auditor *x, struct bucket_call *c, const str
 
 /* Adds `loss` to the range if `err` says that an object is lost. Returns any other error. */
 static enum err note_if_lost(struct auditor *x, const struct bucket_call *c, enum err err,
-                             struct lost_range *range, struct lost_range loss)
+                             struct lost_offsets *range, struct lost_offsets loss)
 {
     if (!object_is_lost(err))
         return err;
     io_lock(x->io);
     note_cause(x, c);
     if (range_is_lost(range))
-        loss = (struct lost_range){MIN(range->first, loss.first), MAX(range->end, loss.end), range->object};
+        loss = (struct lost_offsets){MIN(range->first, loss.first), MAX(range->end, loss.end), range->object};
     *range = loss;
     io_unlock(x->io);
     return E_OK;
@@ -156,7 +156,7 @@ static enum err audit_page(struct bucket_call *c, void *state, int i)
         x->n_offsets[index_of(x, p)] += (uint64_t)(run->end - first);
         err = note_if_lost(x, c, check_object(x, c, &run->index.id),
                            &x->result->partitions[index_of(x, p)].runs,
-                           (struct lost_range){first, run->end, run->index.id});
+                           (struct lost_offsets){first, run->end, run->index.id});
     }
     arena_drop(&a);
     return err;
@@ -164,7 +164,7 @@ static enum err audit_page(struct bucket_call *c, void *state, int i)
 
 /* Tiered offsets outside the partition's don't count. */
 static enum err note_if_tier_lost(struct auditor *x, const struct bucket_call *c, enum err err,
-                                  const struct point_partition *p, struct lost_range loss)
+                                  const struct point_partition *p, struct lost_offsets loss)
 {
     loss.first = MAX(loss.first, p->start);
     loss.end = MIN(loss.end, p->runs_from);
@@ -184,7 +184,7 @@ static enum err audit_tiered_runs(struct auditor *x, struct bucket_call *c, cons
     for (const struct run *run = runs->v; run < runs->v + runs->n && !err; run++)
         if (tier_needs(p, run->first, run->end))
             err = note_if_tier_lost(x, c, check_object(x, c, &run->index.id), p,
-                                    (struct lost_range){run->first, run->end, run->index.id});
+                                    (struct lost_offsets){run->first, run->end, run->index.id});
     return err;
 }
 
@@ -201,13 +201,13 @@ static enum err audit_catalog(struct bucket_call *c, void *state, int i)
     arena_init(&a, c->heap, SIZE_MAX);
     arena_init(&of_page, c->heap, SIZE_MAX);
     enum err err = note_if_tier_lost(x, c, tier_catalog_read(c, &p->catalog, &a, &catalog), p,
-                                     (struct lost_range){p->start, p->runs_from, p->catalog.id});
+                                     (struct lost_offsets){p->start, p->runs_from, p->catalog.id});
     for (const struct run_page *page = catalog.pages.v; page < catalog.pages.v + catalog.pages.n && !err;
          page++) {
         arena_reset(&of_page);
         if (tier_needs(p, page->first, page->end))
             err = note_if_tier_lost(x, c, tier_page_read(c, page, &of_page, &runs), p,
-                                    (struct lost_range){page->first, page->end, page->ref.id})
+                                    (struct lost_offsets){page->first, page->end, page->ref.id})
                       ?: audit_tiered_runs(x, c, p, &runs);
     }
     err = err ?: audit_tiered_runs(x, c, p, &catalog.tail);
@@ -235,7 +235,7 @@ static void find_gaps(struct auditor *x, struct bucket_call *c)
 
         if (x->n_offsets[index_of(x, p)] < (uint64_t)(p->end - p->runs_from))
             note_if_lost(x, c, bucket_fail(c, E_NOENT, "the offsets of a partition have a gap"),
-                         &losses->runs, (struct lost_range){.first = p->runs_from, .end = p->end});
+                         &losses->runs, (struct lost_offsets){.first = p->runs_from, .end = p->end});
         x->result->n_damaged += range_is_lost(&losses->runs) || range_is_lost(&losses->tiered);
     }
 }

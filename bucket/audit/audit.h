@@ -9,12 +9,12 @@
 #include "bucket/format/point.h"
 
 /* The offsets from the first to the last one that is lost. Some offsets between them may be intact. */
-struct lost_range {
+struct lost_offsets {
     int64_t first, end;      /* equal: nothing is lost */
     struct object_id object; /* one of the objects concerned; no object: no readable page lists the offsets */
 };
 struct partition_losses {
-    struct lost_range runs, tiered;
+    struct lost_offsets runs, tiered;
 };
 
 struct audit {
@@ -25,7 +25,7 @@ struct audit {
     char why[BUCKET_WHY_MAX]; /* names one lost object; empty: none is lost */
 };
 
-static inline bool range_is_lost(const struct lost_range *r)
+static inline bool range_is_lost(const struct lost_offsets *r)
 {
     return r->first < r->end;
 }

@@ -13,14 +13,17 @@
 
 enum { NAMED_BYTES = OBJECT_ID_BYTES + 4 };
 
+uint32_t epoch_mark_of(const struct image *image)
+{
+    return image->opening.epoch == image->epoch ? (uint32_t)image->opening.ms : 0;
+}
+
 struct object_stamp object_stamp_now(struct io *io, const char *cluster_id, const struct image *committed)
 {
-    const struct epoch_opening *opening = &committed->opening;
-
     return (struct object_stamp){.ms = io_wall_ms(io),
                                  .metadata_offset = committed->offset,
                                  .metadata_epoch = committed->epoch,
-                                 .epoch_mark = opening->epoch == committed->epoch ? (uint32_t)opening->ms : 0,
+                                 .epoch_mark = epoch_mark_of(committed),
                                  .cluster = (uint32_t)xxh3_64(SLICE(cluster_id)) | 1};
 }
 

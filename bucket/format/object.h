@@ -31,6 +31,7 @@ struct object_stamp {
     uint32_t epoch_mark; /* differs if the same epoch has begun twice; 0: unknown */
     uint32_t cluster;    /* a hash of the id of the cluster whose metadata that is; 0: none */
 };
+uint32_t epoch_mark_of(const struct image *image);
 struct object_stamp object_stamp_now(struct io *io, const char *cluster_id, const struct image *committed);
 
 /* It is also the name. Names are relative to the cluster's folder, so references stay valid in a copy. */

@@ -278,7 +278,7 @@ static enum err sort_out_unconfirmed(struct bucket_call *c, const struct point_i
 
         if (err == E_NOENT)
             *vector_add(a, &ids->unconfirmed) = ids->v[i];
-        else if (err)
+        else if (err && !object_is_lost(err)) /* an archived receipt is one */
             return err;
         else
             ids->v[n++] = ids->v[i];

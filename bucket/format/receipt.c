@@ -1,7 +1,7 @@
 /* A receipt is an object with one document, in the terms of encoding.h. In version 1 the document is empty. Version 2 is never
  * compressed, so that the summary can be read alone:
  *
- *     receipt  summary, time of the last complete point 8, renewal credit 8, list of scopes, number from which names are known 4,
+ *     receipt  summary, broken 1, renewal credit 8, list of scopes, number from which names are known 4,
  *              list of names
  *     summary  partial 1, lineage 4, topics 4, partitions 4, stale partitions 4, bytes 8, tiered bytes 8, and a seal of these fields
  *     scope    bits 1, prefix 1. There is one for each page of the point, in the same order
@@ -102,7 +102,7 @@ enum err receipt_write(struct bucket_call *c, const struct restore_point *point)
     encode_int(&b, 1, RECEIPT_VERSION);
     encode_int(&b, 1, CODEC_NONE);
     encode_summary(&b, receipt_name(&point->id, name), point);
-    encode_int(&b, 8, r->complete_ms);
+    encode_int(&b, 1, r->is_broken);
     encode_int(&b, 8, r->renewal_credit);
     encode_int(&b, 4, point->pages.n);
     for (int i = 0; i < point->pages.n; i++) {
@@ -150,10 +150,9 @@ static void decode_receipt(struct decoder *d, void *out)
         return;
     r->summary = decode_summary(d);
     (void)decode_int(d, SEAL_BYTES);
-    r->complete_ms = (int64_t)decode_int(d, 8);
+    r->is_broken = decode_int(d, 1);
     r->renewal_credit = (int64_t)decode_int(d, 8);
-    decode_require(d, r->complete_ms >= -1 && r->renewal_credit > INT64_MIN / 2 &&
-                          r->renewal_credit < INT64_MAX / 2);
+    decode_require(d, r->renewal_credit > INT64_MIN / 2 && r->renewal_credit < INT64_MAX / 2);
     decode_vector(d, &x->scopes, SCOPE_BYTES);
     for (int i = 0; i < x->scopes.n; i++) {
         struct page_scope *s = &x->scopes.v[i];

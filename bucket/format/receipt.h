@@ -40,8 +40,7 @@ struct receipt {
     struct point_summary summary;
     struct topic_names names;
     /* For the writer of the next point. */
-    int64_t
-        complete_ms; /* the time of the newest point that is known to be complete; 0: there is none; -1: it has lost objects */
+    bool is_broken;         /* the last complete point has lost objects */
     int64_t renewal_credit; /* bytes; see broker/services/backup/series.h */
 };
 

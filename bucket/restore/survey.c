@@ -168,7 +168,7 @@ static const char *find_lost_object(struct restore *r, const struct audit *audit
     for (int32_t i = 0; i < (int32_t)topic->partitions.count; i++) {
         const struct point_partition *p = point_find_partition(&r->point, topic->id, i);
         const struct partition_losses *losses = p ? &audit->partitions[p - r->point.partitions.v] : NULL;
-        const struct lost_range *lost = !p                               ? NULL
+        const struct lost_offsets *lost = !p                               ? NULL
                                         : range_is_lost(&losses->tiered) ? &losses->tiered
                                                                          : &losses->runs;
 

@@ -77,3 +77,14 @@ bool history_is_ahead_of(const struct history *h, const struct image *image)
             return true;
     return false;
 }
+
+bool stamp_fits_image(struct object_stamp stamp, const struct image *image)
+{
+    const uint32_t mark = epoch_mark_of(image);
+
+    if (stamp.metadata_epoch > image->epoch || stamp.metadata_offset > image->offset)
+        return false;
+    if (stamp.metadata_epoch == image->epoch)
+        return !mark || !stamp.epoch_mark || mark == stamp.epoch_mark;
+    return !mark || stamp.metadata_offset < image->opening.offset;
+}

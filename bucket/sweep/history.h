@@ -35,3 +35,5 @@ bool history_covers(const struct history *h, struct epoch_span span);
 /* Of rules 1 to 3, as a clause; NULL: none. */
 const char *history_find_break(const struct history *h, struct arena *a);
 bool history_is_ahead_of(const struct history *h, const struct image *image); /* rule 4 */
+/* False if rule 1, 2 or 4 shows that this stamp is of another history than the image. The image must be newer than the stamp's object. */
+bool stamp_fits_image(struct object_stamp stamp, const struct image *image);

@@ -4,80 +4,28 @@
 #include "metadata/kinds/tiers.h"
 #include <sys/param.h>
 
-enum {
-    FILTER_BYTES_PER_OBJECT = 32,
-    FILTER_OBJECTS_MIN = 2048,
-    FILTER_OBJECTS_MAX = 512 << 10,
-    SLOTS_MIN = 256,
-    SLOTS_MAX = 2 << 20
-};
+/* A sweep marks each run of each point, so the filter must be fast rather than exact. */
+enum { FILTER_PROBES = 2, SLOTS_MIN = 256, SLOTS_MAX = 2 << 20 };
 
 void marks_init(struct marks *m, struct bucket_call *c, struct candidates *candidates,
                 int64_t expected_objects)
 {
-    const size_t bytes =
-        (size_t)MIN(MAX(expected_objects, FILTER_OBJECTS_MIN), FILTER_OBJECTS_MAX) * FILTER_BYTES_PER_OBJECT;
-
-    *m = (struct marks){.call = c,
-                        .candidates = candidates,
-                        .filter = heap_alloc(c->heap, bytes),
-                        .listed = heap_alloc(c->heap, bytes),
-                        .filter_bits = 8 * bytes};
-    io_random(bucket_io(c->bucket), &m->seed, sizeof(m->seed));
+    *m = (struct marks){.call = c, .candidates = candidates};
+    object_filter_init(&m->needed, c, expected_objects, SWEEP_FILTER_BYTES_MAX, FILTER_PROBES);
 }
 
 void marks_drop(struct marks *m)
 {
-    heap_free(m->call->heap, m->filter);
-    heap_free(m->call->heap, m->listed);
+    object_filter_drop(&m->needed);
     heap_free(m->call->heap, m->visited.slots);
-}
-
-static void find_bits(const struct marks *m, uint64_t key, uint64_t bits[2])
-{
-    const uint64_t hash = map_hash(m->seed, slice_of(&key, sizeof(key)));
-
-    bits[0] = (hash >> 32) % m->filter_bits;
-    bits[1] = (uint32_t)hash % m->filter_bits;
-}
-
-static bool filter_may_have(const struct marks *m, const uint8_t *filter, uint64_t key)
-{
-    uint64_t bits[2];
-
-    find_bits(m, key, bits);
-    return (filter[bits[0] / 8] >> bits[0] % 8) & (filter[bits[1] / 8] >> bits[1] % 8) & 1;
-}
-
-static void filter_add(const struct marks *m, uint8_t *filter, uint64_t key)
-{
-    uint64_t bits[2];
-
-    find_bits(m, key, bits);
-    for (int i = 0; i < 2; i++)
-        filter[bits[i] / 8] |= (uint8_t)(1 << bits[i] % 8);
-}
-
-bool marks_may_have(const struct marks *m, uint64_t key)
-{
-    return filter_may_have(m, m->filter, key);
-}
-
-void marks_note_listed(struct marks *m, uint64_t key)
-{
-    filter_add(m, m->listed, key);
 }
 
 static void mark_object(struct marks *m, const struct object_id *id)
 {
     const uint64_t key = object_key(id);
 
-    if (!m->seeks_missing) {
-        filter_add(m, m->filter, key);
-        candidates_spare(m->candidates, key);
-    } else if (!filter_may_have(m, m->listed, key)) {
-        m->unlisted = *id;
-    }
+    object_filter_add(&m->needed, key);
+    candidates_spare(m->candidates, key);
 }
 
 /* Returns false if it was there. */
@@ -119,7 +67,7 @@ static bool visit(struct marks *m, const struct object_ref *ref)
     if (m->visited.n >= m->visited.capacity / 4 * 3)
         key_set_make_room(&m->visited, m->call->heap);
     object_ref_encode(ref, bytes);
-    if (!key_set_add(&m->visited, map_hash(m->seed, slice_of(bytes, sizeof(bytes)))))
+    if (!key_set_add(&m->visited, map_hash(m->needed.seed, slice_of(bytes, sizeof(bytes)))))
         return false;
     mark_object(m, &ref->id);
     return true;
@@ -212,36 +160,4 @@ enum err mark_point(struct marks *m, const struct object_id *id, struct object_i
         m->call, err,
         "restore point %u can't be read (if that lasts, `weir backup delete --point %u` gives it up): %s",
         point_number(id), point_number(id), cause);
-}
-
-/* ---- missing objects ---- */
-
-/* A list may leave out an object that exists. */
-static enum err check_unlisted(struct marks *m, const char *loss)
-{
-    const enum err err = m->unlisted.kind ? object_check_exists(m->call, &m->unlisted) : E_OK;
-    char name[BUCKET_NAME_MAX];
-
-    return err == E_NOENT ? bucket_fail(m->call, err, "%s; one is %s", loss, object_name(&m->unlisted, name))
-                          : err;
-}
-
-enum err marks_find_missing(struct marks *m, const struct image *image, const struct object_id *point)
-{
-    struct object_id previous;
-    enum err err;
-
-    for (size_t i = 0; i < m->filter_bits / 8; i++)
-        m->seeks_missing |= (m->filter[i] & ~m->listed[i]) != 0;
-    if (!m->seeks_missing)
-        return E_OK;
-    heap_free(m->call->heap, m->visited.slots);
-    m->visited = (struct key_set){0};
-    if ((err = mark_tiers(m, image)) ||
-        (err = check_unlisted(m, "objects with tiered records are missing (`weir backup verify` names the "
-                                 "offsets; put them back, or delete those records)")) ||
-        (point->kind && (err = mark_point(m, point, &previous))))
-        return err;
-    return check_unlisted(m, "objects of the newest restore point are missing (raise backup.generation, or "
-                             "later points lack them too)");
 }

@@ -4,13 +4,14 @@
  * Before each removal, assert_may_remove() checks these invariants:
  *  1. The round is a sweep. It has read every root that stays, has listed the whole folder, has missed no object, and knows of no hold.
  *  2. Points and drafts go first. All other objects go only after those, and after the new state is in the bucket.
- *  3. Points go from the oldest on: no point goes that is newer than one that stays.
- *  4. The newest point goes only if the backup has been turned off for backup.retention.ms.
+ *  3. No point of an older lineage goes. Those of the newest go from the oldest on, except for the last complete one.
+ *  4. That point and the newest one go only if the backup has been turned off for backup.retention.ms.
  *  5. Any other object goes only if it is doomed by the counts in that new state. */
 #include "bucket/sweep/sweep.h"
 #include "base/check.h"
 #include "base/text/text.h"
 #include "bucket/sweep/hold.h"
+#include "bucket/sweep/inspection.h"
 #include "bucket/sweep/marks.h"
 #include "proto/restore_codes.h"
 #include <stdio.h>
@@ -29,8 +30,10 @@ static void assert_may_remove(const struct sweep *s, const struct object_id *id)
 
     ASSERT(s->is_due && !s->roots_err && !s->hold[0]);                             /* 1 */
     ASSERT(s->phase == (is_root ? SWEEP_REMOVING_ROOTS : SWEEP_REMOVING_OBJECTS)); /* 2 */
-    if (id->kind == OBJECT_POINT && s->n_expired < s->points.n)
-        ASSERT(point_ids_compare(id, &s->points.v[s->n_expired]) <= 0); /* 3 */
+    if (id->kind == OBJECT_POINT && s->n_older > 0)
+        ASSERT(point_ids_compare(id, &s->points.v[s->n_older - 1]) > 0); /* 3 */
+    if (id->kind == OBJECT_POINT && s->first_kept < s->points.n && !object_id_eq(id, &s->last_complete))
+        ASSERT(point_ids_compare(id, &s->points.v[s->first_kept]) <= 0); /* 3 */
     else if (id->kind == OBJECT_POINT)
         ASSERT(s->is_backup_over); /* 4 */
     else if (!is_root)
@@ -84,18 +87,61 @@ static enum err check_listed(struct sweep *s, const struct object_id *id)
     return err == E_NOENT ? E_OK : err;
 }
 
+/* Only the newest point says which points may expire. If it is of another history, no point of this cluster has been written yet. */
+static enum err read_lineage(struct sweep *s, const struct image *image)
+{
+    const struct object_id *newest = &s->points.v[s->points.n - 1];
+    struct restore_point point;
+    const enum err err = point_read(s->call, newest, &s->arena, &point);
+    const bool is_known = !err && stamp_fits_image(newest->stamp, image);
+
+    s->last_complete = point_is_partial(&point) ? point.last_complete : *newest;
+    while (s->n_older < s->points.n && (!is_known || point_number(&s->points.v[s->n_older]) < point.lineage))
+        s->n_older++;
+    return object_is_lost(err) ? E_OK : err; /* mark_point() reports that */
+}
+
+static enum err find_roots(struct sweep *s, const struct image *image)
+{
+    struct point_ids *drafts = &s->old_roots;
+    enum err err;
+
+    if ((err = drafts_list(s->call, &s->arena, drafts)) ||
+        (err = points_list(s->call, &s->arena, &s->points)) ||
+        (s->points.n > 0 && (err = read_lineage(s, image))))
+        return err;
+    const struct point_ids own = {.v = s->points.n ? s->points.v + s->n_older : NULL,
+                                  .n = s->points.n - s->n_older};
+    s->is_backup_over = s->state.idle_ms >= s->settings.retention_ms;
+    s->first_kept = s->n_older + count_expired_points(&own, &s->settings, s->state.idle_ms);
+    if (drafts->n > 0 && !s->is_backup_over &&
+        (s->points.n == 0 || point_ids_compare(&drafts->v[drafts->n - 1], &s->points.v[s->points.n - 1]) > 0))
+        s->draft = drafts->v[--drafts->n];
+    for (int i = 0; i < drafts->unconfirmed.n; i++)
+        *vector_add(&s->arena, drafts) = drafts->unconfirmed.v[i];
+    return E_OK;
+}
+
+static bool has_expired(const struct sweep *s, int i)
+{
+    return i >= s->n_older && i < s->first_kept &&
+           (s->is_backup_over || !object_id_eq(&s->points.v[i], &s->last_complete));
+}
+
 /* A receipt may still come, so these points stay as long as the next one that has its own. One that can't be read stops nothing:
  * it may have come too late, and no command could give it up. */
 static enum err mark_unconfirmed(struct sweep *s, struct marks *m)
 {
     for (int i = 0; i < s->points.unconfirmed.n; i++) {
         const struct object_id *id = &s->points.unconfirmed.v[i];
+        const bool is_own = s->n_older == 0 || point_ids_compare(id, &s->points.v[s->n_older - 1]) > 0;
+        const bool is_old = s->first_kept > s->n_older && !object_id_eq(id, &s->last_complete) &&
+                            point_ids_compare(id, &s->points.v[s->first_kept - 1]) < 0;
         struct object_id previous;
         enum err err;
 
-        if (s->is_backup_over ||
-            (s->n_expired > 0 && point_ids_compare(id, &s->points.v[s->n_expired - 1]) < 0))
-            *vector_add(&s->arena, &s->old_drafts) = *id;
+        if (is_own && (is_old || s->is_backup_over))
+            *vector_add(&s->arena, &s->old_roots) = *id;
         else if ((err = mark_point(m, id, &previous)) && !object_is_lost(err))
             return err;
     }
@@ -105,22 +151,19 @@ static enum err mark_unconfirmed(struct sweep *s, struct marks *m)
 static enum err mark_roots(struct sweep *s, struct marks *m, const struct image *image)
 {
     struct object_id previous, *newest = &s->state.newest_point;
-    struct point_ids *drafts = &s->old_drafts;
-    enum err err;
+    enum err err = check_listed(s, newest) ?: check_listed(s, &s->last_complete);
 
-    if ((err = drafts_list(s->call, &s->arena, drafts)) ||
-        (err = points_list(s->call, &s->arena, &s->points)) || (err = check_listed(s, newest)))
+    if (err)
         return err;
     *newest = s->points.n ? s->points.v[s->points.n - 1] : (struct object_id){0};
-    s->is_backup_over = s->state.idle_ms >= s->settings.retention_ms;
-    s->n_expired = count_expired_points(&s->points, &s->settings, s->state.idle_ms);
-    for (int i = s->n_expired; i < s->points.n; i++)
-        if ((err = mark_point(m, &s->points.v[i], &previous)) || (err = check_listed(s, &previous)))
+    for (int i = 0; i < s->points.n; i++) {
+        if (has_expired(s, i))
+            s->n_expired++;
+        else if ((err = mark_point(m, &s->points.v[i], &previous)) || (err = check_listed(s, &previous)))
             return err;
-    if (drafts->n > 0 && !s->is_backup_over && point_ids_compare(&drafts->v[drafts->n - 1], newest) > 0)
-        err = mark_point(m, &drafts->v[--drafts->n], &previous);
-    for (int i = 0; i < drafts->unconfirmed.n; i++)
-        *vector_add(&s->arena, drafts) = drafts->unconfirmed.v[i];
+    }
+    if (s->draft.kind)
+        err = mark_point(m, &s->draft, &previous);
     return err ?: mark_tiers(m, image) ?: mark_unconfirmed(s, m);
 }
 
@@ -128,7 +171,8 @@ static enum err mark_roots(struct sweep *s, struct marks *m, const struct image 
 
 struct listing {
     struct sweep *sweep;
-    struct marks *marks; /* NULL: only the stamps are of interest */
+    struct object_filter *listed; /* NULL: only the stamps are of interest */
+    struct marks *marks;          /* NULL: nothing is counted */
 };
 
 static void add_to_amount(struct sweep_amount *amount, int64_t size)
@@ -148,11 +192,12 @@ static bool note_object(void *arg, const char *name, int64_t size)
     add_to_amount(&s->all, size);
     if (id.stamp.cluster == s->state.cluster && !history_covers(&s->state.accepted, span_of_stamp(id.stamp)))
         history_add(&s->state.history, &s->arena, span_of_stamp(id.stamp));
+    const uint64_t key = object_key(&id);
+    if (l->listed && size != BUCKET_ARCHIVED)
+        object_filter_add(l->listed, key);
     if (!l->marks || id.kind == OBJECT_POINT || id.kind == OBJECT_DRAFT)
         return true;
-    const uint64_t key = object_key(&id);
-    const bool is_unneeded = !marks_may_have(l->marks, key);
-    marks_note_listed(l->marks, key);
+    const bool is_unneeded = !object_filter_may_have(&l->marks->needed, key);
     if (is_unneeded)
         add_to_amount(&s->unneeded, size);
     if (candidates_count(&s->state.candidates, s->call->heap, key, is_unneeded) && s->doomed.n < DOOMED_MAX)
@@ -160,9 +205,9 @@ static bool note_object(void *arg, const char *name, int64_t size)
     return true;
 }
 
-static enum err list_objects(struct sweep *s, struct marks *marks)
+static enum err list_objects(struct sweep *s, struct object_filter *listed, struct marks *marks)
 {
-    struct listing l = {s, marks};
+    struct listing l = {s, listed, marks};
     const enum err err = bucket_list(s->call, "", note_object, &l);
 
     s->state.n_objects = s->all.objects;
@@ -171,20 +216,70 @@ static enum err list_objects(struct sweep *s, struct marks *marks)
     return err;
 }
 
-/* Old metadata may name a catalog that is gone. So the stamps are checked even if a root can't be read. */
-static enum err mark_and_list(struct sweep *s, const struct image *image)
+/* ---- the audit ---- */
+
+static enum err audit_roots(struct sweep *s, const struct object_filter *listed, const struct image *image)
 {
+    const bool has_points = s->points.n > 0 && !s->is_backup_over;
+    const struct inspection x = {.call = s->call,
+                                 .listed = listed,
+                                 .draft = s->draft,
+                                 .newest = has_points ? s->points.v[s->points.n - 1] : (struct object_id){0},
+                                 .last_complete = has_points ? s->last_complete : (struct object_id){0},
+                                 .image = image};
+    struct backup_damage *damage = &s->damage;
+
+    *damage = (struct backup_damage){0};
+    const enum err err = inspect_roots(&x, &s->arena, damage);
+    if (s->complete_point >
+        (has_point(s->points.v, s->points.n, &s->last_complete) ? point_number(&s->last_complete) : 0)) {
+        damage->point = s->complete_point;
+        damage->why = SLICE(arena_printf(&s->arena, "restore point %u isn't listed", s->complete_point));
+    }
+    s->is_audited = !err;
+    return err;
+}
+
+static void note_roots_err(struct sweep *s, enum err err)
+{
+    s->roots_err = err;
+    memcpy(s->roots_why, s->call->why, sizeof(s->roots_why));
+}
+
+static void note_damage(struct sweep *s)
+{
+    s->is_damage_the_error = true;
+    note_roots_err(
+        s,
+        bucket_fail(
+            s->call, E_NOENT, "%s: %.*s",
+            s->damage.tiers.n > 0
+                ? "objects with tiered records are missing (replicas upload what they still have; `weir "
+                  "backup verify --quick` names the offsets; put the others back, or delete those records)"
+                : "objects of the newest restore point are missing, and their partitions are uploaded again",
+            (int)s->damage.why.len, (const char *)s->damage.why.p));
+}
+
+/* Old metadata may name a catalog that is gone. So the stamps are checked, and the roots audited, even if a root can't be read. */
+static enum err examine_folder(struct sweep *s, const struct image *image, bool counts)
+{
+    const enum err find_err = find_roots(s, image);
+    struct object_filter listed;
     struct marks m;
 
-    marks_init(&m, s->call, &s->state.candidates, s->state.n_objects);
-    s->roots_err = mark_roots(s, &m, image);
-    memcpy(s->roots_why, s->call->why, sizeof(s->roots_why));
-    const enum err err = list_objects(s, s->roots_err ? NULL : &m);
-    if (!err && !s->roots_err && (s->roots_err = marks_find_missing(&m, image, &s->state.newest_point))) {
-        memcpy(s->roots_why, s->call->why, sizeof(s->roots_why));
-        s->state.candidates.n = s->state.candidates.n_sorted = 0; /* they were counted already */
-    }
+    marks_init(&m, s->call, &s->state.candidates, counts ? s->state.n_objects : 0);
+    object_filter_init(&listed, s->call, s->state.n_objects, SWEEP_FILTER_BYTES_MAX, AUDIT_PROBES);
+    note_roots_err(s, find_err ?: counts ? mark_roots(s, &m, image) : E_OK);
+    counts &= !s->roots_err;
+    enum err err = list_objects(s, &listed, counts ? &m : NULL);
     marks_drop(&m);
+    if (!err && !find_err && !(err = audit_roots(s, &listed, image)) && s->damage.why.len > 0) {
+        if (!s->roots_err)
+            note_damage(s);
+        if (counts)
+            s->state.candidates.n = s->state.candidates.n_sorted = 0; /* they were counted already */
+    }
+    object_filter_drop(&listed);
     return err;
 }
 
@@ -198,7 +293,16 @@ static enum err read_state(struct sweep *s, const struct image *image)
 
 static void watch_state(struct sweep *s)
 {
-    *s->watch = (struct sweep_watch){s->state.version, io_clock(io_of(s))};
+    s->watch->version = s->state.version;
+    s->watch->since = io_clock(io_of(s));
+}
+
+/* In the 1st, 2nd, 4th … round with damage. Only an audit ends the damage, also if the object that names it can't be read. */
+static bool is_audit_due(const struct sweep *s)
+{
+    const int64_t n = s->watch->n_damaged_rounds;
+
+    return n > 0 && (!s->had_damage || (n & (n - 1)) == 0);
 }
 
 static enum err survey(struct sweep *s, const struct image *image)
@@ -206,7 +310,8 @@ static enum err survey(struct sweep *s, const struct image *image)
     struct sweep_state *state = &s->state;
     enum err err;
 
-    if ((err = sweep_read_hold(s->call, s->hold)) || s->hold[0] || (err = read_state(s, image)))
+    if ((err = sweep_read_hold(s->call, s->hold)) || s->hold[0] || (err = read_state(s, image)) ||
+        (err = damage_read(s->call, state->cluster, &s->arena, &s->damage)))
         return err;
     const bool is_watched = state->version && state->version == s->watch->version;
     const bool is_new_epoch = note_image(s, image);
@@ -219,7 +324,13 @@ static enum err survey(struct sweep *s, const struct image *image)
     s->has_news = is_watched || is_new_epoch;
     s->is_due =
         is_watched && state->waited_ms >= s->settings.grace_ms / SWEEPS_PER_GRACE && !is_restoring(image);
-    return s->is_due ? mark_and_list(s, image) : is_new_epoch ? list_objects(s, NULL) : E_OK;
+    s->had_damage = s->damage.why.len > 0;
+    s->watch->n_damaged_rounds += s->had_damage;
+    if (s->is_due || is_audit_due(s))
+        return examine_folder(s, image, s->is_due);
+    if (s->had_damage)
+        note_damage(s);
+    return is_new_epoch ? list_objects(s, NULL, NULL) : E_OK;
 }
 
 static void begin_round(struct sweep *s)
@@ -260,9 +371,10 @@ static enum err remove_objects(struct sweep *s, const struct object_id *v, int n
 static enum err remove_old_roots(struct sweep *s)
 {
     s->phase = SWEEP_REMOVING_ROOTS;
-    const enum err err = remove_objects(s, s->old_drafts.v, s->old_drafts.n);
-
-    return err || s->hold[0] ? err : remove_objects(s, s->points.v, s->n_expired);
+    for (int i = 0; i < s->points.n; i++)
+        if (has_expired(s, i))
+            *vector_add(&s->arena, &s->old_roots) = s->points.v[i];
+    return remove_objects(s, s->old_roots.v, s->old_roots.n);
 }
 
 static const char *find_reason_to_hold(struct sweep *s, const struct image *image)
@@ -275,6 +387,24 @@ static const char *find_reason_to_hold(struct sweep *s, const struct image *imag
     return reason;
 }
 
+static enum err publish_damage(struct sweep *s)
+{
+    if (s->damage.why.len > 0) {
+        s->watch->n_damaged_rounds += s->watch->n_damaged_rounds == 0;
+        return damage_write(s->call, s->state.cluster, &s->damage);
+    }
+    const enum err err = s->had_damage || s->watch->n_damaged_rounds > 0 ? damage_remove(s->call) : E_OK;
+    if (!err)
+        s->watch->n_damaged_rounds = 0;
+    return err;
+}
+
+static enum err report_roots_err(struct sweep *s)
+{
+    s->has_reported_damage = s->is_damage_the_error;
+    return s->roots_err ? bucket_fail(s->call, s->roots_err, "%s", s->roots_why) : E_OK;
+}
+
 enum err sweep_conclude(struct sweep *s, const struct image *image)
 {
     ASSERT(s->phase == SWEEP_SURVEYED);
@@ -285,18 +415,20 @@ enum err sweep_conclude(struct sweep *s, const struct image *image)
         (void)snprintf(s->hold, sizeof(s->hold), "%s", reason);
         return sweep_hold(s->call, reason);
     }
+    if (s->is_audited && (err = publish_damage(s)))
+        return err;
     if (!s->has_news || (s->is_due && is_restoring(image)))
-        return E_OK;
-    if (!s->roots_err && ((err = remove_old_roots(s)) || s->hold[0]))
+        return report_roots_err(s);
+    if (s->is_due && !s->roots_err && ((err = remove_old_roots(s)) || s->hold[0]))
         return err;
     /* Damage lasts, so a new attempt in each round would only cost requests. */
-    if (s->is_due && (!s->roots_err || object_is_lost(s->roots_err)))
+    if (s->is_due && s->is_audited && (!s->roots_err || object_is_lost(s->roots_err)))
         s->state.waited_ms = 0;
     if ((err = sweep_state_write(s->call, &s->state)))
         return err;
     watch_state(s);
     if (s->roots_err)
-        return bucket_fail(s->call, s->roots_err, "%s", s->roots_why);
+        return report_roots_err(s);
     s->phase = SWEEP_REMOVING_OBJECTS;
     return remove_objects(s, s->doomed.v, s->doomed.n);
 }
@@ -318,7 +450,7 @@ enum err sweep_preview(struct sweep *s, const struct image *image)
     if ((err = sweep_read_hold(s->call, s->hold)) || (err = read_state(s, image)))
         return err;
     s->state.n_objects = INT64_MAX; /* for the most exact filter */
-    if (!(err = mark_and_list(s, image)))
+    if (!(err = examine_folder(s, image, true)))
         s->phase = SWEEP_PREVIEWED;
     return err;
 }

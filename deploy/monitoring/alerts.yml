@@ -180,12 +180,27 @@ groups:
           action: "Remove that cause; the records stay on the disks until then."
 
       - alert: WeirRestorePointOld
-        expr: weir_backup_point_age_seconds > 5 * weir_backup_interval_seconds
+        expr: max by (job) (weir_backup_point_age_seconds > 5 * weir_backup_interval_seconds) < +Inf
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "There has been no restore point for {{ $value | humanizeDuration }}: weir status says why"
-          action: "A restore would lose what was written since. Points go on by themselves when that cause has ended."
+          summary: "There has been no complete restore point for {{ $value | humanizeDuration }}: weir status says why"
+          action: "A restore would lose what was written since. Complete points go on by themselves when that cause has ended."
+
+      - alert: WeirRestorePointBroken
+        expr: max by (job) (weir_backup_point_age_seconds) == +Inf
+        labels: {severity: warning}
+        annotations:
+          summary: "The bucket has lost objects of the last complete restore point: weir status says why"
+          action: "The brokers upload what they still have again by themselves. Find out what removes or archives objects, such as a lifecycle rule."
+
+      - alert: WeirRestorePointAgeAbsent
+        expr: (weir_partitions > 0 unless weir_backup_interval_seconds) and on (job) (last_over_time(weir_backup_interval_seconds[7d]) > 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} has no bucket.url, unlike the others, so there is no complete restore point"
+          action: "Give all brokers the same bucket.* settings, and restart that broker."
 
       - alert: WeirBucketSweepFails
         expr: weir_bucket_sweep_failing > weir_bucket_failing

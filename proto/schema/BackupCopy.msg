@@ -15,6 +15,8 @@ request
         Rewrites     int32    0+  default=-1
         Compactions  int32    0+  default=-1
         Amendments   int32    0+
+        IsThrottled  bool     0+  tag=0
+        BeginsPack   bool     0+  tag=1
 
 response
     ErrorCode        int16     0+

@@ -10,6 +10,13 @@ request
         TopicId    uuid   0+
         Index      int32  0+
         EndOffset  int64  0+
+    # With the survey: partitions of this leader whose tiered objects the sweeper has missed.
+    LostTiers []LostTier 0+  tag=1
+        TopicId    uuid   0+
+        Index      int32  0+
+    # The newest restore point that is known to be complete, as struct complete_point in broker/node/bucket_health.h. 0.3.0 sends none.
+    PointState  int8   0+  tag=2 default=-1
+    PointAgeMs  int64  0+  tag=3
 
 response
     ErrorCode        int16        0+

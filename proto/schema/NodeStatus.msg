@@ -92,6 +92,7 @@ response
         PointIntervalMs   int64         0+
         HasPoint          bool          0+
         PointAgeMs        int64         0+
+        IsPointBroken     bool          0+  tag=0
     # How many topics have restore.point, and the first of them.
     RestoringTopics     int32           0+  tag=26
     FirstRestoringTopic string          0+  tag=27 entity=topicName
@@ -101,3 +102,5 @@ response
     PurgesAwaitingBackup    int32       0+  tag=29
     PurgesAwaitingFollowers int32       0+  tag=30
     AwaitedFollower         int32       0+  tag=31 entity=brokerId
+    # This node has no bucket.url. 0.3.0 doesn't say.
+    LacksBucket             bool        0+  tag=32

@@ -245,7 +245,7 @@ enum err verify_records(struct verification *v, const struct restore_point *poin
 /* ---- without the records ---- */
 
 static void report_range(struct verification *v, const struct point_partition *p,
-                         const struct lost_range *range, struct arena *a)
+                         const struct lost_offsets *range, struct arena *a)
 {
     char name[BUCKET_NAME_MAX];
 

@@ -175,10 +175,10 @@ static void backup_print(struct tool *t, const struct view *v)
         return;
     row_optional(&t->rows, "restorePointAgeMs", b->has_point, b->point_age_ms);
     if (b->has_point)
-        rows_printf(&t->rows, "the last restore point is %s old\n",
+        rows_printf(&t->rows, "the last complete restore point is %s old\n",
                     text_of_duration(session_arena(t), b->point_age_ms / 1000));
     else
-        rows_printf(&t->rows, "no restore point is known yet\n");
+        rows_printf(&t->rows, "no restore point is known to be complete\n");
 }
 
 static const char *move_text(struct arena *a, const struct BalancerStatus_Move *m)

@@ -1,22 +1,27 @@
 #include "broker/services/backup/attempt.h"
 #include "base/trace.h"
 #include "broker/services/backup/copy.h"
+#include "config/topic_config.h"
 #include "metadata/kinds/tiers.h"
 #include "proto/schema/BackupCopy.h"
 #include "proto/schema/BackupCut.h"
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/param.h>
 
 enum {
-    SMALL_BACKLOG_BYTES = PACK_BYTES, /* of one leader; it is copied after the cut */
-    SHORT_CATCH_UP_MS = 2000,         /* leaves a backlog that can be copied within REMOVAL_HOLD_MS */
+    SMALL_BACKLOG_BYTES = PACK_BYTES,
+    REST_BYTES_MAX = 512 << 20,
+    SHORT_CATCH_UP_MS = 2000, /* leaves a backlog that can be copied within REMOVAL_HOLD_MS */
     CATCH_UPS_MAX = 3,
     RENEWALS_MAX = 1024,
     CUT_TIMEOUT_MS = 5000,
     COPY_READ_MS = 5000,
     COPY_TIMEOUT_MS = 600000
 };
+
+#define BEING_RESTORED "the restore of this cluster hasn't ended"
 
 /* Of a partition that the image lacks. It may be new. */
 struct early_mark {
@@ -70,13 +75,15 @@ static bool is_needed(const struct draft_entry *e)
     return e->keeps_records || e->step == CUT_HOLD;
 }
 
-static void fail_partition(struct attempt *a, struct draft_entry *e, struct slice why)
+static bool must_give_up(const struct attempt *a)
+{
+    return a->problem[0] && !a->may_be_partial;
+}
+
+static void blame_partition(struct attempt *a, const struct draft_entry *e, struct slice why)
 {
     const struct slice topic = topic_name(a, e->series.saved.topic);
 
-    e->may_copy = false;
-    if (!is_needed(e))
-        return;
     if (e->leader < 0)
         fail(a, "%.*s-%d has no leader", (int)topic.len, (const char *)topic.p, e->series.saved.index);
     else
@@ -84,10 +91,25 @@ static void fail_partition(struct attempt *a, struct draft_entry *e, struct slic
              e->leader, (int)why.len, (const char *)why.p);
 }
 
-static void fail_broker(struct attempt *a, const struct attempt_leader *l, struct slice why)
+static void fail_partition(struct attempt *a, struct draft_entry *e, struct slice why)
 {
-    a->has_broker_failed = true;
+    e->may_copy = false;
+    if (!is_needed(e))
+        return;
+    e->has_failed = true;
+    blame_partition(a, e, why);
+}
+
+static void blame_broker(struct attempt *a, const struct attempt_leader *l, struct slice why)
+{
     fail(a, "broker %d: %.*s", l->call.to.node, (int)why.len, (const char *)why.p);
+}
+
+/* It gets no further request, except those that end the attempt. */
+static void fail_broker(struct attempt *a, struct attempt_leader *l, struct slice why)
+{
+    l->has_failed = true;
+    blame_broker(a, l, why);
 }
 
 static struct slice error_text(int16_t code, struct slice message)
@@ -95,8 +117,10 @@ static struct slice error_text(int16_t code, struct slice message)
     return message.p ? message : SLICE(err_text(err_of_wire(code)));
 }
 
-static bool check_response(struct attempt *a, const struct attempt_leader *l)
+static bool check_response(struct attempt *a, struct attempt_leader *l)
 {
+    if (!l->call.in)
+        return false;
     if (l->call.err == E_UNSUPPORTED_VERSION)
         fail_broker(a, l, SLICE("it runs Kafka, or a weir without the backup"));
     else if (l->call.err == E_CANCELED)
@@ -158,14 +182,19 @@ static void reset_call(struct attempt_leader *l, int16_t api_key, int64_t timeou
 }
 
 /* Before the survey, the draft has only what is published. A renewal needs the tombstones too. */
-static void list_copies(const struct attempt *a, struct attempt_leader *l, struct BackupCutRequest *in)
+static void fill_survey(const struct attempt *a, struct attempt_leader *l, struct BackupCutRequest *in)
 {
     VECTOR(struct BackupCutRequest_Copy) copies = {0};
+    VECTOR(struct BackupCutRequest_LostTier) lost_tiers = {0};
 
     each_entry (e, a) {
         const struct point_partition *p = &e->series.saved;
 
-        if (e->leader == l->call.to.node && e->is_compacted)
+        if (e->leader != l->call.to.node)
+            continue;
+        if (draft_entry_lacks_tiered_records(e, a->metadata->image))
+            *vector_add(&l->arena, &lost_tiers) = (struct BackupCutRequest_LostTier){p->topic, p->index};
+        if (e->lifetime == LIFETIME_COMPACTED)
             *vector_add(&l->arena, &copies) = (struct BackupCutRequest_Copy){
                 .topic_id = p->topic,
                 .index = p->index,
@@ -173,6 +202,8 @@ static void list_copies(const struct attempt *a, struct attempt_leader *l, struc
     }
     in->copies.v = copies.v;
     in->copies.n = copies.n;
+    in->lost_tiers.v = lost_tiers.v;
+    in->lost_tiers.n = lost_tiers.n;
 }
 
 static enum attempt_need send_step(struct attempt *a, enum cut_step step,
@@ -180,11 +211,15 @@ static enum attempt_need send_step(struct attempt *a, enum cut_step step,
 {
     each_leader (l, a) {
         reset_call(l, API_BackupCut, CUT_TIMEOUT_MS);
+        if (l->has_failed && step < CUT_END)
+            continue;
         struct BackupCutRequest *in = proto_new(&BackupCutRequest_type, &l->arena, 1);
         in->attempt = a->id;
         in->step = step;
+        in->point_state = (int8_t)a->complete.state;
+        in->point_age_ms = MAX(io_wall_ms(a->node->io) - a->complete.ms, 0);
         if (step == CUT_SURVEY)
-            list_copies(a, l, in);
+            fill_survey(a, l, in);
         l->call.in = in;
         l->call.response_more = (size_t)a->draft->entries.n * 2 * sizeof(struct BackupCutResponse_Partition);
     }
@@ -256,6 +291,8 @@ static void take_mark(struct attempt *a, struct draft_entry *e, enum cut_step st
                                   .is_trusted = m->is_trusted};
     const char *why = explain_mark(e, m);
 
+    if (e->has_failed)
+        return;
     e->may_copy = true;
     if (why || (why = set_goal(a, e, &mark)))
         fail_partition(a, e, SLICE(why));
@@ -277,7 +314,9 @@ static void take_marks(struct attempt *a)
 
         if (!check_response(a, l))
             continue;
-        if (out->error_code)
+        if (err_of_wire(out->error_code) == E_CONCURRENT_TRANSACTIONS) /* its marks are good */
+            blame_broker(a, l, error_text(out->error_code, out->error_message));
+        else if (out->error_code)
             fail_broker(a, l, error_text(out->error_code, out->error_message));
         for (int32_t i = 0; i < out->partitions.n; i++) {
             const struct BackupCutResponse_Partition *m = &out->partitions.v[i];
@@ -317,8 +356,10 @@ static void confirm_entry(struct attempt *a, struct draft_entry *e)
     const struct series *s = &e->series;
     const struct image_tier *tier = find_tier(a, e);
     const int64_t end = MAX(s->saved.end, s->goal.log.end);
+    const struct attempt_leader *leader = e->is_cut ? NULL : find_leader(a, e->leader);
     /* Its first leader took part, and didn't know it yet. */
-    const bool is_new = !e->is_cut && end == 0 && !tier && e->leader_epoch == 0 && find_leader(a, e->leader);
+    const bool is_new =
+        leader && !leader->has_failed && !e->has_failed && end == 0 && !tier && e->leader_epoch == 0;
 
     if (is_new || !is_needed(e)) {
         e->is_cut = false;
@@ -350,37 +391,75 @@ static struct BackupCopyRequest_Range make_range(const struct series *s, bool is
                                             .amendments = s->goal.log.amendments};
 }
 
-/* Renewals come last, so they get the time that is left. */
+/* A series that has something to upload. */
+struct wanted_copy {
+    const struct series *series;
+    /* A leader serves them in this order. So a large base holds up no other partition, and renewals get the time that is left. */
+    enum { COPY_USUAL, COPY_LARGE_BASE, COPY_RENEWAL } rank;
+    enum lifetime lifetime;
+    int entry;
+};
+struct wanted_copies {
+    VECTOR(struct wanted_copy);
+};
+
+static int compare_copies(const void *a, const void *b)
+{
+    const struct wanted_copy *x = a, *y = b;
+
+    return (int)x->rank - (int)y->rank ?: (int)x->lifetime - (int)y->lifetime ?: x->entry - y->entry;
+}
+
+static void list_wanted_copies(struct attempt *a, struct attempt_leader *l, struct wanted_copies *out)
+{
+    each_entry (e, a) {
+        struct wanted_copy copy = {&e->series, COPY_USUAL, e->lifetime, (int)(e - a->draft->entries.v)};
+        const int64_t bytes = MIN(series_backlog_bytes(&e->series), INT64_MAX - l->backlog_bytes);
+
+        if (e->leader != l->call.to.node || !e->may_copy)
+            continue;
+        if (!e->series.has_caught_up && bytes > SMALL_BACKLOG_BYTES)
+            copy.rank = COPY_LARGE_BASE;
+        if (!series_is_complete(&e->series) && (a->copies_backlog || a->step > CUT_SURVEY)) {
+            *vector_add(&l->arena, out) = copy;
+            l->backlog_bytes += bytes;
+            l->throttled_bytes += copy.rank == COPY_LARGE_BASE ? bytes : 0;
+        }
+        if (a->renews && e->renewal && !series_is_complete(e->renewal))
+            *vector_add(&l->arena, out) =
+                (struct wanted_copy){e->renewal, COPY_RENEWAL, copy.lifetime, copy.entry};
+    }
+    if (out->n > 1)
+        qsort(out->v, (size_t)out->n, sizeof(*out->v), compare_copies);
+}
+
 static void prepare_copy(struct attempt *a, struct attempt_leader *l)
 {
-    VECTOR(struct BackupCopyRequest_Range) ranges = {0};
+    struct wanted_copies wanted = {0};
 
     reset_call(l, API_BackupCopy, MIN(grace_ms(a) / 2, COPY_TIMEOUT_MS));
-    l->backlog_bytes = 0;
-    for (int renewals = 0; renewals <= a->renews; renewals++)
-        each_entry (e, a) {
-            const struct series *s = renewals ? e->renewal : &e->series;
-
-            if (e->leader != l->call.to.node || !e->may_copy || !s || series_is_complete(s))
-                continue;
-            if (ranges.n < COPY_RANGES_MAX)
-                *vector_add(&l->arena, &ranges) = make_range(s, a->step > CUT_SURVEY);
-            if (!renewals)
-                l->backlog_bytes += MIN(series_backlog_bytes(s), INT64_MAX - l->backlog_bytes);
-        }
-    if (ranges.n == 0)
+    l->backlog_bytes = l->throttled_bytes = 0;
+    if (!l->has_failed)
+        list_wanted_copies(a, l, &wanted);
+    if (wanted.n == 0)
         return;
     struct BackupCopyRequest *in = proto_new(&BackupCopyRequest_type, &l->arena, 1);
     in->max_ms = (int32_t)MIN(grace_ms(a) / 16, COPY_READ_MS);
-    in->ranges.v = ranges.v;
-    in->ranges.n = ranges.n;
+    PROTO_ARRAY_NEW(&l->arena, BackupCopyRequest_Range, in->ranges, MIN(wanted.n, COPY_RANGES_MAX));
+    for (int i = 0; i < in->ranges.n; i++) {
+        const struct wanted_copy *x = &wanted.v[i];
+
+        in->ranges.v[i] = make_range(x->series, a->step > CUT_SURVEY);
+        in->ranges.v[i].is_throttled = x->rank != COPY_USUAL && a->step == CUT_SURVEY;
+        in->ranges.v[i].begins_pack = i > 0 && (x->rank != x[-1].rank || x->lifetime != x[-1].lifetime);
+    }
     l->call.in = in;
 }
 
 /* Returns the leader with the largest backlog, or NULL if none has anything to copy. */
-static const struct attempt_leader *prepare_copies(struct attempt *a)
+static struct attempt_leader *prepare_copies(struct attempt *a)
 {
-    const struct attempt_leader *busiest = NULL;
+    struct attempt_leader *busiest = NULL;
 
     each_leader (l, a) {
         prepare_copy(a, l);
@@ -401,6 +480,8 @@ static void take_result(struct attempt *a, const struct BackupCopyRequest_Range 
 
     for (; runs->n > 0 && series_add_run(s, runs->v); runs->v++, runs->n--) {
         *vector_add(a->draft->heap, &a->draft->new_runs) = *runs->v;
+        a->uploaded_bytes += runs->v->bytes;
+        a->renewed_bytes += s == e->renewal ? runs->v->bytes : 0;
         s->saved.last_digest = (uint32_t)result->last_digest;
         s->rewrites = result->rewrites;
     }
@@ -445,7 +526,7 @@ static void take_copy(struct attempt *a, struct attempt_leader *l)
     const struct BackupCopyResponse *out = l->call.out;
     struct runs runs = {0};
 
-    if (!in || !check_response(a, l))
+    if (!check_response(a, l))
         return;
     if (out->error_code) {
         fail_broker(a, l, error_text(out->error_code, out->error_message));
@@ -462,30 +543,33 @@ static void take_copy(struct attempt *a, struct attempt_leader *l)
 
 /* ---- renewals ---- */
 
-/* Returns whether there are any. */
+/* Returns whether there are any. It begins at a random entry, so that each gets its turn if the budget is too small for all. */
 static bool begin_renewals(struct attempt *a)
 {
+    const int64_t retention_ms = config_int(a->metadata->config, C_backup_retention_ms);
     struct draft *d = a->draft;
-    struct renewal_limits limits = {.now_ms = d->source.now_ms,
-                                    .retention_ms = config_int(a->metadata->config, C_backup_retention_ms)};
-    int n = 0, n_growing = 1;
+    __int128 credit = d->renewal_credit;
+    int n = 0;
 
     each_entry (e, a) {
         n += e->renewal != NULL;
-        n_growing += e->series.saved.n_runs > 1;
+        credit -= e->renewal ? series_backlog_bytes(e->renewal) : 0;
     }
-    limits.runs_max = draft_count_runs(d) > CHOSEN_RUNS_MAX / 4 ? CHOSEN_RUNS_MAX / 4 / n_growing : INT64_MAX;
-    each_entry (e, a) {
+    for (int i = 0; i < d->entries.n; i++) {
+        struct draft_entry *e =
+            &d->entries.v[((uint32_t)(a->id >> 1) + (uint64_t)i) % (uint64_t)d->entries.n];
         const enum renewal renewal =
-            e->may_copy ? series_renewal(&e->series, e->is_compacted, &limits) : RENEWAL_NONE;
+            e->may_copy ? series_renewal(&e->series, e->lifetime, d->source.now_ms, retention_ms)
+                        : RENEWAL_NONE;
 
         if (renewal == RENEWAL_OVERDUE) {
             draft_drop_renewal(d, e);
             series_begin_base(&e->series, &d->source);
-        } else if (renewal == RENEWAL_DUE && !e->renewal && n < RENEWALS_MAX) {
+        } else if (renewal == RENEWAL_DUE && !e->renewal && n < RENEWALS_MAX && credit > 0) {
             e->renewal = heap_alloc(d->heap, sizeof(*e->renewal));
             *e->renewal = e->series;
             series_begin_base(e->renewal, &d->source);
+            credit -= series_backlog_bytes(e->renewal);
             n++;
         }
     }
@@ -504,31 +588,49 @@ static void finish_renewals(struct attempt *a)
 
 /* ---- the stages, from the last to the first ---- */
 
+static enum attempt_need end(struct attempt *a)
+{
+    return NEED_NOTHING;
+}
+
+static void learn_complete_point(struct attempt *a)
+{
+    const struct complete_point point = draft_complete_point(a->draft, a->metadata->image);
+
+    a->complete = point.state == POINT_UNKNOWN ? (struct complete_point){.ms = a->complete.ms} : point;
+}
+
 static enum attempt_need publish(struct attempt *a)
 {
-    const bool is_too_large = draft_count_runs(a->draft) > CHOSEN_RUNS_MAX;
     const struct slice topic = topic_name(a, a->new_base.topic_id);
+    struct draft *d = a->draft;
 
     if (a->n_new_bases > 0)
         TRACE(a->node->io, backup_new_base, a->n_new_bases, (int)topic.len, (const char *)topic.p,
               a->new_base.index);
-    if (is_too_large)
-        fail(a, "a restore point would have too many parts; raise backup.interval.ms");
+    each_entry (e, a)
+        if (a->is_cut_confirmed && draft_entry_is_stale(e, a->metadata->image))
+            blame_partition(a, e, SLICE("the bucket lacks some of its records"));
 
-    const bool is_point = a->step == CUT_END && !a->problem[0];
+    const bool is_point = a->is_cut_confirmed && !must_give_up(a);
     const struct publication p = {.kind = is_point ? OBJECT_POINT : OBJECT_DRAFT,
+                                  .partial_why = a->problem,
                                   .stamp = a->stamp,
                                   .cluster_id = a->node->cluster_id,
                                   .metadata = a->metadata,
                                   .deadline = a->began_ns + grace_ms(a) / 2 * NS_PER_MS};
-    if ((is_point || is_too_large || a->draft->new_runs.n > 0) && draft_publish(a->draft, &a->bucket, &p)) {
-        a->problem[0] = 0;
-        a->outcome = ATTEMPT_GIVEN_UP;
+    d->renewal_credit = renewal_credit_after(d->renewal_credit, a->uploaded_bytes - a->renewed_bytes,
+                                             a->renewed_bytes, is_point);
+    if ((is_point || d->new_runs.n > 0) && draft_publish(d, &a->bucket, &p)) {
+        a->problem[0] = a->hurries = false;
         fail(a, "%s", a->bucket.why);
     } else if (is_point) {
-        a->outcome = ATTEMPT_WRITTEN;
+        a->outcome = a->problem[0] ? ATTEMPT_PARTIAL : ATTEMPT_WRITTEN;
+        learn_complete_point(a);
+    } else if (!a->problem[0]) {
+        a->outcome = ATTEMPT_CATCHING_UP;
     }
-    return NEED_NOTHING;
+    return a->outcome == ATTEMPT_WRITTEN ? send_step(a, CUT_REPORT, end) : NEED_NOTHING;
 }
 
 static enum attempt_need end_holds(struct attempt *a)
@@ -544,10 +646,12 @@ static enum attempt_need on_rest_copied(struct attempt *a)
     each_leader (l, a)
         take_copy(a, l);
 
-    const struct attempt_leader *busiest = prepare_copies(a);
-    if (busiest && ms_since(a, a->phase_began_ns) > MIN(grace_ms(a) / 4, COPY_TIMEOUT_MS))
+    struct attempt_leader *busiest = prepare_copies(a);
+    if (busiest && ms_since(a, a->phase_began_ns) > MIN(grace_ms(a) / 4, COPY_TIMEOUT_MS)) {
         fail_broker(a, busiest, SLICE("its upload takes too long"));
-    if (a->problem[0] || !(busiest || a->suspects_deletion))
+        busiest = NULL;
+    }
+    if (must_give_up(a) || !(busiest || a->suspects_deletion))
         return end_holds(a);
     if (busiest)
         return NEED_RESPONSES;
@@ -557,6 +661,7 @@ static enum attempt_need on_rest_copied(struct attempt *a)
 
 static enum attempt_need on_cut_confirmed(struct attempt *a)
 {
+    a->is_cut_confirmed = a->is_metadata_fresh;
     if (!a->is_metadata_fresh) {
         fail(a, "the controller hasn't confirmed who leads the partitions");
         return end_holds(a);
@@ -565,7 +670,9 @@ static enum attempt_need on_cut_confirmed(struct attempt *a)
     take_early_marks(a);
     each_entry (e, a)
         confirm_entry(a, e);
-    if (a->problem[0])
+    if (cluster_is_being_restored(a->metadata->image))
+        fail(a, BEING_RESTORED);
+    if (must_give_up(a))
         return end_holds(a);
     a->suspects_deletion = false;
     const int64_t began_ms = a->stamp.ms;
@@ -578,10 +685,13 @@ static enum attempt_need on_cut_confirmed(struct attempt *a)
 static enum attempt_need on_step_taken(struct attempt *a)
 {
     take_marks(a);
-    if (a->problem[0])
+    if (must_give_up(a))
         return end_holds(a);
-    if (a->step < CUT_RELEASE)
-        return send_step(a, a->step + 1, on_step_taken);
+    if (a->step == CUT_KEEP)
+        a->holds_commits = !a->problem[0];
+    if (a->step < (a->holds_commits ? CUT_RELEASE : CUT_SCHEMAS))
+        return send_step(a, a->step == CUT_KEEP && !a->holds_commits ? CUT_GROUPS : a->step + 1,
+                         on_step_taken);
     a->stage = on_cut_confirmed;
     return NEED_IMAGE;
 }
@@ -589,7 +699,7 @@ static enum attempt_need on_step_taken(struct attempt *a)
 static enum attempt_need begin_cut(struct attempt *a)
 {
     finish_renewals(a);
-    if (a->problem[0] || a->outcome == ATTEMPT_CATCHING_UP)
+    if (a->problem[0] ? must_give_up(a) : a->hurries)
         return publish(a);
     a->phase_began_ns = io_clock(a->node->io);
     a->stamp.ms = io_wall_ms(a->node->io); /* the point has all that was acknowledged before */
@@ -603,6 +713,22 @@ static enum attempt_need on_image_renewed(struct attempt *a)
     return begin_cut(a);
 }
 
+/* What the leaders haven't reached in the attempt's time would hold removals for too long. */
+static void fail_backlog(struct attempt *a, const struct attempt_leader *busiest)
+{
+    const bool is_throttled =
+        busiest->throttled_bytes > 0 && config_int(a->metadata->config, C_backup_throttled_rate) < INT64_MAX;
+
+    fail(a, "broker %d has about %lld MiB left to upload%s", busiest->call.to.node,
+         (long long)(busiest->backlog_bytes >> 20), is_throttled ? ", at backup.throttled.rate" : "");
+    each_entry (e, a) {
+        const struct attempt_leader *l = find_leader(a, e->leader);
+
+        if (l && l->backlog_bytes > SMALL_BACKLOG_BYTES && e->may_copy && !series_is_complete(&e->series))
+            fail_partition(a, e, SLICE_NULL);
+    }
+}
+
 static enum attempt_need on_backlog_copied(struct attempt *a)
 {
     each_leader (l, a)
@@ -613,14 +739,11 @@ static enum attempt_need on_backlog_copied(struct attempt *a)
     const bool is_behind = busiest && busiest->backlog_bytes > SMALL_BACKLOG_BYTES;
     const bool may_be_behind = ms > SHORT_CATCH_UP_MS || a->has_skipped_backlog;
 
-    if (busiest && !a->has_broker_failed &&
-        ms < MIN(config_int(a->metadata->config, C_backup_interval_ms) / 2, grace_ms(a) / 8))
+    if (busiest && ms < MIN(config_int(a->metadata->config, C_backup_interval_ms) / 2, grace_ms(a) / 8))
         return NEED_RESPONSES;
-    if (!a->problem[0] && (is_behind || (may_be_behind && a->n_catching_up < CATCH_UPS_MAX)))
-        a->outcome = ATTEMPT_CATCHING_UP;
-    if (is_behind && a->n_catching_up >= CATCH_UPS_MAX)
-        fail(a, "broker %d has about %lld MiB left to upload", busiest->call.to.node,
-             (long long)(busiest->backlog_bytes >> 20));
+    a->hurries = is_behind || (may_be_behind && !a->problem[0] && a->n_catching_up < CATCH_UPS_MAX);
+    if (is_behind && (a->n_catching_up >= CATCH_UPS_MAX || a->problem[0]))
+        fail_backlog(a, busiest);
     a->stage = on_image_renewed;
     return NEED_IMAGE;
 }
@@ -633,11 +756,15 @@ static enum attempt_need on_surveyed(struct attempt *a)
     take_marks(a);
     each_entry (e, a)
         is_in_doubt |= !e->series.goal.log.is_trusted && !series_is_complete(&e->series);
-    a->renews = a->n_catching_up == 0 && !a->problem[0] && begin_renewals(a);
+    a->renews = a->n_catching_up == 0 && !must_give_up(a) && begin_renewals(a);
+    a->copies_backlog = true;
 
-    const struct attempt_leader *busiest = a->has_broker_failed ? NULL : prepare_copies(a);
-    if (!busiest ||
-        !(busiest->backlog_bytes > SMALL_BACKLOG_BYTES || a->renews || (is_in_doubt && !a->problem[0])))
+    const struct attempt_leader *busiest = prepare_copies(a);
+    a->copies_backlog =
+        (is_in_doubt && !a->problem[0]) || (busiest && busiest->backlog_bytes > a->rest_bytes_max);
+    each_leader (l, a)
+        a->copies_backlog |= l->throttled_bytes > 0;
+    if (!(a->copies_backlog ? busiest : prepare_copies(a)))
         return begin_cut(a);
     a->phase_began_ns = io_clock(a->node->io);
     a->stage = on_backlog_copied;
@@ -646,17 +773,37 @@ static enum attempt_need on_surveyed(struct attempt *a)
 
 static enum attempt_need begin(struct attempt *a)
 {
-    if (draft_open(a->draft, &a->bucket, (int32_t)config_int(a->metadata->config, C_backup_generation)))
+    const struct image *image = a->metadata->image;
+
+    a->stamp = object_stamp_now(a->node->io, a->node->cluster_id, image);
+    if (draft_open(a->draft, &a->bucket, (int32_t)config_int(a->metadata->config, C_backup_generation),
+                   a->stamp))
         fail(a, "%s", a->bucket.why);
     if (!a->is_metadata_fresh)
         fail(a, "the controller doesn't respond");
     if (a->problem[0])
         return NEED_NOTHING;
+    learn_complete_point(a);
     io_random(a->node->io, &a->id, sizeof(a->id));
     a->id |= 1;
-    a->stamp = object_stamp_now(a->node->io, a->node->cluster_id, a->metadata->image);
     follow_image(a);
+    if (cluster_is_being_restored(image))
+        fail(a, BEING_RESTORED);
+    each_entry (e, a) {
+        e->has_failed = false;
+        if (draft_entry_lacks_tiered_records(e, image))
+            blame_partition(a, e, SLICE("the bucket has lost some of its tiered records"));
+    }
     return send_step(a, CUT_SURVEY, on_surveyed);
+}
+
+int64_t attempt_next_rest_bytes_max(const struct attempt *a)
+{
+    if (a->outcome == ATTEMPT_GIVEN_UP || a->held_ns > REMOVAL_HOLD_MS / 2 * NS_PER_MS)
+        return MAX(a->rest_bytes_max / 2, REST_BYTES_MIN);
+    if (a->held_ns > 0 && a->held_ns < REMOVAL_HOLD_MS / 4 * NS_PER_MS)
+        return MIN(a->rest_bytes_max * 2, REST_BYTES_MAX);
+    return a->rest_bytes_max;
 }
 
 enum attempt_need attempt_continue(struct attempt *a)

@@ -10,6 +10,7 @@
 #include "bucket/format/pack.h"
 #include "log/manifest.h"
 #include "proto/schema/BackupCopy.h"
+#include <sys/param.h>
 
 enum {
     UPLOADS_AT_ONCE = 2,
@@ -45,7 +46,11 @@ struct copy {
     int64_t deadline;
     atomic_bool is_canceled;
     struct piece piece;
-    bool is_reading, has_rest;
+    bool is_reading;   /* a piece, whose wait for the throttle is part of that */
+    bool is_throttled; /* it waits */
+    bool has_rest;
+    struct timer throttle;
+    int64_t throttled_until;  /* loop_now() at which the throttled bytes so far are within the rate */
     struct pack_writer *pack; /* that is being filled; NULL: none */
     int n_uploads, n_uploading;
     struct pack_job uploads[COPY_PACKS_MAX];
@@ -176,13 +181,35 @@ static void begin_piece(struct msg *call)
 
 static void advance(struct copy *c);
 
+static void read_on(struct timer *throttle)
+{
+    struct copy *c = container_of(throttle, struct copy, throttle);
+
+    c->is_reading = c->is_throttled = false;
+    advance(c);
+}
+
+static int64_t throttled_rate(const struct copy *c)
+{
+    return c->piece.rest.is_throttled ? config_int(c->request->net->config, C_backup_throttled_rate)
+                                      : INT64_MAX;
+}
+
+/* A single batch may take longer than MaxMs at a very low rate. The owner mustn't wait for ever, so the rate is then exceeded. */
 static void on_piece_read(struct msg *call)
 {
     struct copy *c = container_of(call, struct copy, piece.call);
+    const struct BackupCopyRequest *in = c->request->in;
+    struct loop *loop = c->request->net->loop;
+    const int64_t ns = (int64_t)c->piece.export.bytes * NS_PER_S / throttled_rate(c);
 
-    c->is_reading = false;
     c->has_rest = !c->piece.result->error_code && c->piece.rest.start_offset < c->piece.rest.end_offset;
-    advance(c);
+    c->throttled_until += MIN(ns, (int64_t)in->max_ms * NS_PER_MS);
+    c->is_throttled = c->throttled_until > loop_now(loop) && !atomic_load(&c->is_canceled);
+    if (c->is_throttled)
+        timer_set(loop, &c->throttle, c->throttled_until);
+    else
+        read_on(&c->throttle);
 }
 
 static void read_piece(struct copy *c)
@@ -199,6 +226,7 @@ static void read_piece(struct copy *c)
     if (!c->pack)
         c->pack = pack_writer_new(net->node->heap);
     c->is_reading = true;
+    x->export.bytes = 0;
     call_begin(net->loop, &x->call, on_piece_read);
 
     const struct image_topic *topic = image_topic_by_id(net->image, x->rest.topic_id);
@@ -206,14 +234,15 @@ static void read_piece(struct copy *c)
         end_piece(x, E_UNKNOWN_TOPIC_OR_PARTITION, NULL);
         return;
     }
-    x->export = (struct batch_export){.owner = partition_loop(net->node, topic->name, x->rest.index),
-                                      .id = partition_id_of(topic, x->rest.index),
-                                      .leader_epoch = x->rest.leader_epoch,
-                                      .offset = x->rest.start_offset,
-                                      .end = x->rest.end_offset,
-                                      .max_bytes = PACK_FULL_BYTES - pack_size(c->pack),
-                                      .pack = c->pack,
-                                      .done = on_exported};
+    x->export = (struct batch_export){
+        .owner = partition_loop(net->node, topic->name, x->rest.index),
+        .id = partition_id_of(topic, x->rest.index),
+        .leader_epoch = x->rest.leader_epoch,
+        .offset = x->rest.start_offset,
+        .end = x->rest.end_offset,
+        .max_bytes = MIN(PACK_FULL_BYTES - pack_size(c->pack), (uint64_t)throttled_rate(c)),
+        .pack = c->pack,
+        .done = on_exported};
     x->reader = (struct record_reader){.owner = x->export.owner, .resume = continue_piece};
     loop_post(x->export.owner->loop, &x->call, begin_piece);
 }
@@ -286,12 +315,22 @@ static bool has_more_to_read(const struct copy *c)
     return c->has_rest || out->results.n < in->ranges.n;
 }
 
+static bool is_pack_finished(const struct copy *c)
+{
+    const struct BackupCopyRequest *in = c->request->in;
+    const struct BackupCopyResponse *out = c->request->out;
+
+    /* A piece stops short of its range when the pack has no room for the next batch, or after a second's worth of the throttle. */
+    if (c->has_rest || pack_size(c->pack) >= PACK_FULL_BYTES || !has_more_to_read(c))
+        return true;
+    return in->ranges.v[out->results.n].begins_pack && pack_size(c->pack) >= BLOCK_BYTES;
+}
+
 static void advance(struct copy *c)
 {
     if (c->is_reading)
         return;
-    /* A piece stops short of its range only when the pack has no room for the next batch. */
-    if (c->pack && (c->has_rest || pack_size(c->pack) >= PACK_FULL_BYTES || !has_more_to_read(c)))
+    if (c->pack && is_pack_finished(c))
         start_upload(c);
     if (has_more_to_read(c) && c->n_uploading < UPLOADS_AT_ONCE)
         read_piece(c);
@@ -304,6 +343,8 @@ static void cancel(struct request *r)
     struct copy *c = r->state;
 
     atomic_store(&c->is_canceled, true);
+    if (c->is_throttled)
+        timer_set(r->net->loop, &c->throttle, loop_now(r->net->loop));
 }
 
 static bool is_valid(const struct BackupCopyRequest *in)
@@ -339,6 +380,9 @@ void copy_serve(struct request *r)
     c->request = r;
     c->stamp = object_stamp_now(node->io, node->cluster_id, r->net->image);
     c->deadline = loop_now(r->net->loop) + (int64_t)in->max_ms * NS_PER_MS;
+    c->throttled_until = loop_now(r->net->loop);
+    c->throttle.fire = read_on;
+    list_init(&c->throttle.link);
     pool_queue_init(&c->queue, node->pool, UPLOADS_AT_ONCE);
     out->results.v = proto_new(&BackupCopyResponse_Result_type, &r->arena, in->ranges.n);
     advance(c);

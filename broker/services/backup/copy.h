@@ -9,6 +9,9 @@
  *     Compactions   at the cut. A later one may drop a record because of one beyond the cut      else E_LOG_CHANGED
  *     Amendments    at the last mark                                                             else E_LOG_CHANGED
  *
+ * A range with BeginsPack doesn't share a pack with the ranges before it, unless those are small (series.h). The bytes of a range that
+ * IsThrottled count against backup.throttled.rate: after each piece, the request waits for as long as that piece should have taken.
+ *
  * Loop:   the request visits the loop of each partition. The pool reads and uploads.
  * Memory: two packs for the node, because it serves one such request at a time. */
 #pragma once

@@ -2,6 +2,7 @@
 #include "base/text/text.h"
 #include "broker/data/replica/log_mark.h"
 #include "broker/data/replica/scatter.h"
+#include "broker/node/bucket_health.h"
 #include "broker/services/coordinator/coordinator.h"
 #include "broker/services/transaction/commit_hold.h"
 #include "config/topic_config.h"
@@ -182,7 +183,6 @@ static void blame_transaction(struct cut_shard *s, struct slice id)
 {
     s->problem = arena_printf(&s->shard->arena, "the commit of the transaction %.*s doesn't end",
                               id.len < ID_SHOWN_MAX ? (int)id.len : ID_SHOWN_MAX, (const char *)id.p);
-    shard_return(s->shard);
 }
 
 static void await_commits(struct timer *poll)
@@ -199,10 +199,11 @@ static void await_commits(struct timer *poll)
         timer_set(owner->loop, poll, loop_now(owner->loop) + COMMITS_POLL_NS);
     } else {
         blame_transaction(s, commits.oldest_id);
+        shard_return(s->shard);
     }
 }
 
-static void note_copies(struct serving_loop *owner, const struct BackupCutRequest *in)
+static void note_survey(struct serving_loop *owner, const struct BackupCutRequest *in)
 {
     for (int32_t i = 0; i < in->copies.n; i++) {
         const struct BackupCutRequest_Copy *copy = &in->copies.v[i];
@@ -211,6 +212,14 @@ static void note_copies(struct serving_loop *owner, const struct BackupCutReques
 
         if (p)
             partition_note_backup(p, copy->end_offset);
+    }
+    for (int32_t i = 0; i < in->lost_tiers.n; i++) {
+        const struct BackupCutRequest_LostTier *lost = &in->lost_tiers.v[i];
+        struct partition *p =
+            partition_find_loaded(owner->partitions, &(struct partition_id){lost->topic_id, lost->index});
+
+        if (p)
+            partition_recheck_tier(p);
     }
 }
 
@@ -225,12 +234,11 @@ static void take_step(struct shard *shard)
     list_init(&s->poll.link);
     switch (in->step) {
     case CUT_SURVEY:
-        note_copies(shard->owner, in);
+        note_survey(shard->owner, in);
         if (commits.oldest_id.p &&
             loop_now(shard->owner->loop) - commits.oldest_began_ns > COMMIT_HOLD_MS * NS_PER_MS)
             blame_transaction(s, commits.oldest_id);
-        else
-            mark_partitions(s);
+        mark_partitions(s);
         break;
     case CUT_KEEP:
         hold_begin(&holds->removals, in->attempt,
@@ -282,14 +290,29 @@ static void respond(struct scatter *scatter)
     request_respond(r);
 }
 
+/* An owner that runs 0.3.0 tells of no point, and reports the age itself. A broker that owns the backup by now knows better. */
+static void note_complete_point(struct node *node, const struct BackupCutRequest *in)
+{
+    const int64_t now_ms = io_wall_ms(node->io);
+    struct complete_point point = {POINT_UNKNOWN, .ms = now_ms};
+
+    if (in->point_state >= POINT_UNKNOWN && in->point_state <= POINT_BROKEN && in->point_age_ms >= 0)
+        point = (struct complete_point){in->point_state, .ms = now_ms - MIN(in->point_age_ms, now_ms)};
+    if (!node->bucket_health->writes_points)
+        complete_point_set(node, point);
+}
+
 void cut_serve(struct request *r)
 {
     const struct BackupCutRequest *in = r->in;
     struct BackupCutResponse *out = r->out;
     struct scatter *s;
 
-    if (in->attempt == 0 || in->step < CUT_SURVEY || in->step > CUT_END) {
+    if (in->attempt == 0 || in->step < CUT_SURVEY || in->step > CUT_REPORT)
         out->error_code = err_wire(E_INVALID_REQUEST);
+    else
+        note_complete_point(r->net->node, in);
+    if (out->error_code || in->step == CUT_REPORT) {
         request_respond(r);
         return;
     }

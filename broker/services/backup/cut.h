@@ -14,7 +14,8 @@ enum cut_step {
     CUT_DATA,    /* marks all topics that have no step of their own */
     CUT_SCHEMAS, /* marks _schemas */
     CUT_RELEASE, /* lets commits go on, and fails if one has begun since CUT_HOLD */
-    CUT_END      /* ends both holds */
+    CUT_END,     /* ends both holds */
+    CUT_REPORT   /* only tells of the new point; each step tells of the last complete one */
 };
 /* Within these limits, removals may be held twice as long as the last cut has needed. So a slow upload succeeds after a few attempts. */
 enum { REMOVAL_HOLD_MS = 10000, REMOVAL_HOLD_MAX_MS = 120000 };

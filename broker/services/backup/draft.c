@@ -1,13 +1,18 @@
 #include "broker/services/backup/draft.h"
+#include "base/check.h"
 #include "base/text/text.h"
 #include "base/trace.h"
-#include "bucket/format/snapshot.h"
+#include "broker/services/backup/pages.h"
+#include "bucket/sweep/damage.h"
+#include "bucket/sweep/history.h"
 #include "config/topic_config.h"
 #include "metadata/kinds/tiers.h"
+#include "metadata/topic_name.h"
 #include "proto/order.h"
 #include <stdlib.h>
+#include <sys/param.h>
 
-enum { BASES_TRIED_MAX = 4, PAGE_FAILURES_MAX = 3, WRITES_TRIED_MAX = 3, SMALL_PAGE_RUNS = 256 };
+enum { BASES_TRIED_MAX = 4, PAGE_FAILURES_MAX = 3, WRITES_TRIED_MAX = 3 };
 
 /* ---- entries ---- */
 
@@ -61,6 +66,7 @@ static void follow_topic(struct draft *d, int n_sorted, const struct published *
     struct log_config settings;
 
     topic_log_config(p->config, p->image, t->name, &settings);
+    const enum lifetime lifetime = lifetime_of(&settings, topic_is_tiered(p->image, t->name));
     for (struct image_partitions it = image_partitions_from(t, 0); (ip = image_partitions_next(&it));) {
         const struct draft sorted = {.entries = {.v = d->entries.v, .n = n_sorted}};
         struct draft_entry *e = draft_find(&sorted, t->id, partition_index(ip));
@@ -72,7 +78,7 @@ static void follow_topic(struct draft *d, int n_sorted, const struct published *
         e->leader = ip->leader;
         e->leader_epoch = ip->leader_epoch;
         e->step = step;
-        e->is_compacted = settings.cleanup_compact;
+        e->lifetime = lifetime;
         e->keeps_records = keeps_records;
     }
 }
@@ -90,6 +96,83 @@ void draft_follow_image(struct draft *d, const struct published *p)
         qsort(d->entries.v, (size_t)d->entries.n, sizeof(*d->entries.v), compare_entries);
 }
 
+bool draft_entry_lacks_tiered_records(const struct draft_entry *e, const struct image *image)
+{
+    const struct image_tier *tier =
+        e->lost_tier_end ? image_tier(image, e->series.saved.topic, e->series.saved.index) : NULL;
+
+    return tier && tier->start < MIN(e->lost_tier_end, tier->end);
+}
+
+static bool has_records_of_cut(const struct draft_entry *e)
+{
+    return e->keeps_records && !e->has_failed && series_is_complete(&e->series);
+}
+
+bool draft_entry_is_stale(const struct draft_entry *e, const struct image *image)
+{
+    return e->step != CUT_HOLD &&
+           ((e->keeps_records && !has_records_of_cut(e)) || draft_entry_lacks_tiered_records(e, image));
+}
+
+/* ---- damage ---- */
+
+/* Returns how many series it has given up. */
+static int give_up_damaged(struct draft *d, const struct backup_damage *damage)
+{
+    int n_pages = 0, n_series = 0;
+
+    for (int i = 0; i < d->pages.n; i++)
+        if (!damage_has_object(damage, &d->pages.v[i].ref.id))
+            d->pages.v[n_pages++] = d->pages.v[i];
+    for (struct draft_entry *e = d->entries.v; e && e < d->entries.v + d->entries.n; e++) {
+        if (n_pages < d->pages.n) /* no audit knows the renewals */
+            draft_drop_renewal(d, e);
+        if (series_has_runs(&e->series) && damage_has_series(damage, e->series.saved.series)) {
+            series_begin_base(&e->series, &d->source);
+            n_series++;
+        }
+    }
+    if (d->snapshot.n > 0 && damage_has_object(damage, &d->snapshot.v[0].id))
+        d->snapshot.n = 0;
+    /* Points that were written after the audit have the same losses. */
+    d->is_broken |= n_series > 0 || (damage->point && damage->point >= point_number(&d->last_complete));
+    d->pages.n = n_pages;
+    return n_series;
+}
+
+static void heed_damage(struct draft *d, struct bucket_call *c, const struct backup_damage *damage)
+{
+    const int n = damage->why.len > 0 ? give_up_damaged(d, damage) : 0;
+
+    if (n > 0)
+        TRACE(bucket_io(c->bucket), backup_lost_objects, n, (int)damage->why.len,
+              (const char *)damage->why.p);
+    for (int i = 0; i < d->entries.n; i++)
+        d->entries.v[i].lost_tier_end = 0;
+    for (const struct lost_tier *t = damage->tiers.v; t && t < damage->tiers.v + damage->tiers.n; t++) {
+        struct draft_entry *e = draft_find(d, t->topic, t->index);
+
+        if (e)
+            e->lost_tier_end = t->end;
+    }
+}
+
+/* No point can be published over a lost page, so the draft doesn't wait for the next sweep to say which series had runs there. */
+static enum err give_up_lost_pages(struct draft *d, struct bucket_call *c, const struct restore_point *base,
+                                   struct arena *a)
+{
+    struct backup_damage damage = {0};
+    struct audit audit;
+    const enum err err = audit_point(c, NULL, base, NULL, 0, a, &audit);
+
+    if (err)
+        return err;
+    damage_add_point(&damage, a, base, &audit);
+    heed_damage(d, c, &damage);
+    return E_OK;
+}
+
 /* ---- opening ---- */
 
 void draft_close(struct draft *d)
@@ -100,266 +183,232 @@ void draft_close(struct draft *d)
     vector_drop(d->heap, &d->pages);
     vector_drop(d->heap, &d->snapshot);
     vector_drop(d->heap, &d->new_runs);
-    *d = (struct draft){
-        .heap = d->heap, .n_page_failures = d->n_page_failures, .newest_point = d->newest_point};
+    vector_drop(d->heap, &d->names);
+    *d = (struct draft){.heap = d->heap, .n_page_failures = d->n_page_failures};
 }
 
-static bool is_unreadable(enum err err)
+/* Reads the newest of these points that can be read. out->id.kind is 0 if there is none. */
+static enum err read_newest(struct bucket_call *c, const struct object_id *v, int n, struct arena *a,
+                            struct restore_point *out)
 {
-    return err == E_NOENT || err == E_CORRUPT_MESSAGE || err == E_UNSUPPORTED_VERSION;
-}
+    *out = (struct restore_point){0};
+    for (int i = 1; i <= n && i <= BASES_TRIED_MAX; i++) {
+        const enum err err = point_read(c, &v[n - i], a, out);
 
-static enum err read_base(struct draft *d, struct bucket_call *c, const struct object_id *id)
-{
-    struct restore_point point;
-    struct arena a;
-
-    arena_init(&a, d->heap, SIZE_MAX);
-    const enum err err = point_read(c, id, &a, &point);
-    if (!err && point.generation == d->generation) {
-        d->base = *id;
-        for (int i = 0; i < point.partitions.n; i++)
-            vector_add(d->heap, &d->entries)->series = series_from_point(&point.partitions.v[i]);
-        for (int i = 0; i < point.pages.n; i++)
-            *vector_add(d->heap, &d->pages) = point.pages.v[i];
-    }
-    arena_drop(&a);
-    return err;
-}
-
-static enum err find_base(struct draft *d, struct bucket_call *c, struct arena *a)
-{
-    struct point_ids ids, drafts;
-    enum err err;
-
-    if ((err = drafts_list(c, a, &drafts)) || (err = points_list(c, a, &ids)))
-        return err;
-    d->newest_point = ids.n ? ids.v[ids.n - 1] : (struct object_id){0};
-    if (drafts.n > 0 && (ids.n == 0 || point_ids_compare(&drafts.v[drafts.n - 1], &d->newest_point) > 0))
-        *vector_add(a, &ids) = drafts.v[drafts.n - 1];
-    if (ids.n > 0)
-        d->newest = ids.v[ids.n - 1];
-    for (int i = 1; i <= ids.n && i <= BASES_TRIED_MAX && d->n_page_failures < PAGE_FAILURES_MAX; i++) {
-        if (!is_unreadable(err = read_base(d, c, &ids.v[ids.n - i])))
-            return err;
+        if (!object_is_lost(err) && err != E_UNSUPPORTED_VERSION)
+            return err ?: point_read_receipt(c, a, out);
         TRACE(bucket_io(c->bucket), backup_point_unusable, c->why);
     }
     return E_OK;
 }
 
-enum err draft_open(struct draft *d, struct bucket_call *c, int32_t generation)
+static void continue_base(struct draft *d, const struct restore_point *base)
 {
-    struct io *io = bucket_io(c->bucket);
+    d->is_broken = base->receipt.is_broken;
+    d->renewal_credit = base->receipt.renewal_credit;
+    d->names.known_from = base->receipt.names.known_from;
+    for (int i = 0; i < base->receipt.names.n; i++)
+        *vector_add(d->heap, &d->names) = base->receipt.names.v[i];
+    if (base->generation != d->generation)
+        return;
+    d->base = base->id;
+    for (int i = 0; i < base->partitions.n; i++)
+        vector_add(d->heap, &d->entries)->series =
+            series_from_point(&base->partitions.v[i], d->last_complete.stamp.ms);
+    for (int i = 0; i < base->pages.n; i++)
+        *vector_add(d->heap, &d->pages) = base->pages.v[i];
+}
+
+static enum err find_base(struct draft *d, struct bucket_call *c, struct arena *a)
+{
+    struct restore_point point, draft = {0};
+    struct point_ids points, drafts;
+    struct point_summary summary;
+    enum err err;
+
+    if ((err = drafts_list(c, a, &drafts)) || (err = points_list(c, a, &points)) ||
+        (err = read_newest(c, points.v, points.n, a, &point)))
+        return err;
+    if (points.n > 0)
+        d->newest = d->newest_point = points.v[points.n - 1];
+    d->lineage = point.lineage;
+    d->last_complete = point_is_partial(&point) ? point.last_complete : point.id;
+    if (points.n > 0 && !object_id_eq(&point.id, &d->newest_point)) {
+        if ((err = point_read_summary(c, &d->newest_point, &summary)))
+            return err;
+        d->lineage = MIN(MAX(d->lineage, summary.lineage), point_number(&d->newest_point));
+    }
+    if (drafts.n > 0 && (points.n == 0 || point_ids_compare(&drafts.v[drafts.n - 1], &d->newest) > 0)) {
+        d->newest = drafts.v[drafts.n - 1];
+        if ((err = read_newest(c, &d->newest, 1, a, &draft)))
+            return err;
+    }
+    const struct restore_point *base = draft.id.kind ? &draft : &point;
+    continue_base(d, base);
+    return d->base.kind && d->n_page_failures >= PAGE_FAILURES_MAX ? give_up_lost_pages(d, c, base, a) : E_OK;
+}
+
+enum err draft_open(struct draft *d, struct bucket_call *c, int32_t generation, struct object_stamp now)
+{
     enum err err = d->base.kind && d->generation == generation ? object_check_exists(c, &d->base) : E_NOENT;
-    struct arena a;
-
-    if (err == E_NOENT) {
-        draft_close(d);
-        d->generation = generation;
-        io_random(io, &d->source.last_id, sizeof(d->source.last_id));
-        arena_init(&a, d->heap, SIZE_MAX);
-        err = find_base(d, c, &a);
-        arena_drop(&a);
-    }
-    d->source.now_ms = io_wall_ms(io);
-    return err;
-}
-
-/* ---- pages ---- */
-
-/* Each publication takes a few pages apart, and writes their live runs together with the new ones. */
-struct page_merge {
-    struct draft *draft;
-    struct bucket_call *call;
-    struct object_stamp stamp;
-    struct map series; /* by id */
-    struct runs live;  /* for the next page */
-};
-
-int64_t draft_count_runs(const struct draft *d)
-{
-    int64_t n = d->new_runs.n;
-
-    for (int i = 0; i < d->pages.n; i++)
-        n += d->pages.v[i].n_runs;
-    return n;
-}
-
-static void add_series(struct page_merge *m, struct series *s)
-{
-    if (s && series_has_runs(s))
-        map_put(&m->series, slice_of(&s->saved.series, sizeof(s->saved.series)), s);
-}
-
-static void drop_dead_runs(struct page_merge *m, struct runs *runs)
-{
-    int n = 0;
-
-    for (int i = 0; i < runs->n; i++) {
-        struct series *s = map_get(&m->series, slice_of(&runs->v[i].series, sizeof(runs->v[i].series)));
-
-        if (s && !series_drop_run(s, &runs->v[i]))
-            runs->v[n++] = runs->v[i];
-    }
-    runs->n = n;
-}
-
-static enum err write_page(struct page_merge *m)
-{
-    const int n = m->live.n;
-
-    m->live.n = 0;
-    return n ? page_write(m->call, m->stamp, m->live.v, n, vector_add(m->draft->heap, &m->draft->pages))
-             : E_OK;
-}
-
-static enum err keep_runs(struct page_merge *m, const struct runs *runs)
-{
-    enum err err = E_OK;
-
-    for (int i = 0; i < runs->n && !err; i++) {
-        *vector_add(m->draft->heap, &m->live) = runs->v[i];
-        if (m->live.n == PAGE_RUNS_MAX)
-            err = write_page(m);
-    }
-    return err;
-}
-
-/* Unless it `must_merge`, a page without dead runs stays, and goes to the end of the list. */
-static enum err clean_page(struct page_merge *m, int at, bool must_merge)
-{
-    struct draft *d = m->draft;
-    const struct run_page page = d->pages.v[at];
-    struct runs runs = {0};
+    struct backup_damage damage;
     struct arena a;
 
     arena_init(&a, d->heap, SIZE_MAX);
-    vector_remove(&d->pages, at, 1);
-    enum err err = page_read(m->call, &page, &a, &runs);
-    drop_dead_runs(m, &runs);
-    if (is_unreadable(err)) {
-        if (++d->n_page_failures == PAGE_FAILURES_MAX) /* nothing else tells which series it had runs of */
-            TRACE(bucket_io(m->call->bucket), backup_point_unusable, m->call->why);
-    } else if (!err && (must_merge || runs.n < page.n_runs)) {
-        err = keep_runs(m, &runs);
-    } else {
-        *vector_add(d->heap, &d->pages) = page;
+    if (object_is_lost(err)) {
+        draft_close(d);
+        d->generation = generation;
+        io_random(bucket_io(c->bucket), &d->source.last_id, sizeof(d->source.last_id));
+        if ((err = find_base(d, c, &a)))
+            draft_close(d);
     }
+    d->source.now_ms = now.ms;
+    if (!err && !(err = damage_read(c, now.cluster, &a, &damage)))
+        heed_damage(d, c, &damage);
     arena_drop(&a);
     return err;
 }
 
-/* Only pages of similar sizes are merged, so a run is rewritten a few times. Returns -1 if there is none. */
-static int find_page_to_merge(const struct page_merge *m)
+struct complete_point draft_complete_point(const struct draft *d, const struct image *image)
 {
-    for (int i = 0; i < m->draft->pages.n && m->live.n > 0; i++) {
-        const int n = m->draft->pages.v[i].n_runs;
-
-        if (n <= m->live.n + m->live.n / 2 + SMALL_PAGE_RUNS && n + m->live.n <= PAGE_RUNS_MAX)
-            return i;
-    }
-    return -1;
-}
-
-static enum err write_pages(struct draft *d, struct bucket_call *c, struct object_stamp stamp)
-{
-    struct page_merge m = {.draft = d, .call = c, .stamp = stamp};
-    /* Cleaning must be faster than pages are added, even if they are half full. */
-    const int n_to_clean = 1 + d->new_runs.n / (PAGE_RUNS_MAX / 8);
-
-    map_init(&m.series, d->heap, d->source.last_id);
-    for (int i = 0; i < d->entries.n; i++) {
-        add_series(&m, &d->entries.v[i].series);
-        add_series(&m, d->entries.v[i].renewal);
-    }
-    drop_dead_runs(&m, &d->new_runs);
-    enum err err = keep_runs(&m, &d->new_runs);
-    vector_drop(d->heap, &d->new_runs);
-    for (int at; !err && (at = find_page_to_merge(&m)) >= 0;)
-        err = clean_page(&m, at, true);
-    for (int i = 0; !err && i < n_to_clean && i < d->pages.n; i++)
-        err = clean_page(&m, 0, false);
-    if (!err)
-        err = write_page(&m);
-    vector_drop(d->heap, &m.live);
-    map_drop(&m.series);
-    return err;
+    if (!d->last_complete.kind || !stamp_fits_image(d->newest_point.stamp, image))
+        return (struct complete_point){.state = POINT_UNKNOWN};
+    return (struct complete_point){d->is_broken ? POINT_BROKEN : POINT_KNOWN, d->last_complete.stamp.ms,
+                                   point_number(&d->last_complete)};
 }
 
 /* ---- publishing ---- */
 
-static enum err write_snapshot(struct draft *d, struct bucket_call *c, const struct publication *p)
+static enum err write_snapshot(struct draft *d, struct bucket_call *c, const struct publication *p,
+                               struct arena *a)
 {
     const uint64_t hash = image_hash(p->metadata->image, d->heap);
     struct snapshot_parts parts;
-    struct arena a;
 
     if (d->snapshot.n > 0 && hash == d->snapshot_hash)
         return E_OK;
-    arena_init(&a, d->heap, SIZE_MAX);
-    const enum err err = bucket_snapshot_write(c, p->stamp, p->metadata->image, &a, &parts);
+    const enum err err = bucket_snapshot_write(c, p->stamp, p->metadata->image, a, &parts);
     d->snapshot_hash = hash;
     d->snapshot.n = 0;
     for (int i = 0; i < parts.n; i++)
         *vector_add(d->heap, &d->snapshot) = parts.v[i];
-    arena_drop(&a);
     return err;
+}
+
+/* A partition that wasn't marked may name a catalog that is gone. So one that lacks the cut's records gets the image's catalog, and one
+ * in a draft gets none. */
+static struct point_partition save_entry(const struct draft_entry *e, const struct publication *p)
+{
+    const struct image *image = p->metadata->image;
+    const struct series *s = &e->series;
+    struct point_partition saved = s->saved;
+
+    if (p->kind == OBJECT_DRAFT)
+        saved = series_join_tier(s, NULL);
+    else if (!has_records_of_cut(e))
+        saved = series_join_tier(s, image_tier(image, saved.topic, saved.index));
+    if (saved.runs_from == saved.end)
+        saved.series = saved.base_ms = saved.bytes = saved.n_runs = 0;
+    saved.is_stale = p->kind == OBJECT_POINT && draft_entry_is_stale(e, image);
+    ASSERT(!saved.is_stale || p->partial_why[0]);
+    return saved;
 }
 
 static struct restore_point make_point(const struct draft *d, const struct publication *p, struct arena *a)
 {
-    struct restore_point point = {.previous = d->newest_point,
-                                  .cluster_id = SLICE(p->cluster_id),
-                                  .topic_defaults = topic_defaults_text(p->metadata->config, a),
-                                  .generation = d->generation,
-                                  .snapshot = d->snapshot,
-                                  .pages = {.v = d->pages.v, .n = d->pages.n}};
+    struct restore_point point = {
+        .previous = d->newest_point,
+        .cluster_id = SLICE(p->cluster_id),
+        .topic_defaults = topic_defaults_text(p->metadata->config, a),
+        .generation = d->generation,
+        .snapshot = d->snapshot,
+        .pages = {.v = d->pages.v, .n = d->pages.n},
+        .receipt = {.is_broken = d->is_broken, .renewal_credit = d->renewal_credit}};
 
     point.partitions.v = arena_alloc(a, (size_t)d->entries.n * sizeof(*point.partitions.v));
-    for (int i = 0; i < d->entries.n; i++) {
-        struct point_partition saved = d->entries.v[i].series.saved;
-
-        if (!series_has_runs(&d->entries.v[i].series))
-            saved.series = saved.base_ms = 0;
-        if (p->kind == OBJECT_DRAFT) { /* a partition that wasn't marked may name a catalog that is gone */
-            saved.catalog = (struct object_ref){0};
-            saved.start = saved.runs_from;
-        }
+    for (int i = 0; i < d->entries.n; i++)
         if (d->entries.v[i].step != CUT_HOLD)
-            point.partitions.v[point.partitions.n++] = saved;
-    }
+            point.partitions.v[point.partitions.n++] = save_entry(&d->entries.v[i], p);
     return point;
 }
 
-static enum err write_point(struct draft *d, struct bucket_call *c, const struct publication *p)
+/* Counts the point's topics and tiered bytes, and adds the topics to the names. */
+static void describe_point(struct draft *d, const struct image *image, struct restore_point *point)
+{
+    struct point_summary *summary = &point->receipt.summary;
+
+    *summary = (struct point_summary){0};
+    for (int i = 0; i < point->partitions.n; i++) {
+        const struct point_partition *p = &point->partitions.v[i];
+        const struct image_tier *tier = p->catalog.id.kind ? image_tier(image, p->topic, p->index) : NULL;
+
+        if (tier && tier->bytes > 0)
+            summary->tiered_bytes += MIN(tier->bytes, INT64_MAX - summary->tiered_bytes);
+        if (p->index > 0)
+            continue;
+        const struct slice name = image_topic_by_id(image, p->topic)->name;
+        summary->n_topics += !topic_is_internal(name);
+        *vector_add(d->heap, &d->names) = topic_name_of(name, p->topic, point_number(&point->id));
+    }
+    topic_names_settle(&d->names, point_number(&point->id));
+}
+
+static void begin_lineage(struct draft *d, struct io *io, uint32_t first_point)
+{
+    TRACE(io, backup_new_lineage, point_number(&d->newest_point), first_point);
+    d->lineage = first_point;
+    d->last_complete = (struct object_id){0};
+    d->is_broken = false;
+    d->names.n = d->names.known_from = 0;
+}
+
+static enum err write_point(struct draft *d, struct bucket_call *c, const struct publication *p,
+                            struct arena *a)
 {
     struct io *io = bucket_io(c->bucket);
+    const bool is_point = p->kind == OBJECT_POINT;
+    struct restore_point point = make_point(d, p, a);
     enum err err = E_IO;
-    struct arena a;
 
-    arena_init(&a, d->heap, SIZE_MAX);
-    struct restore_point point = make_point(d, p, &a);
     for (int i = 0; i < WRITES_TRIED_MAX && err == E_IO; i++) {
         point.id = point_id_after(io, p->stamp, d->newest.kind ? &d->newest : NULL);
         point.id.kind = p->kind;
         d->base = d->newest = point.id;
+        if (is_point && i == 0 && d->newest_point.kind &&
+            !stamp_fits_image(d->newest_point.stamp, p->metadata->image))
+            begin_lineage(d, io, point_number(&point.id));
+        if (is_point) {
+            point.lineage = d->lineage;
+            point.partial_why = SLICE(p->partial_why);
+            point.last_complete = point_is_partial(&point) ? d->last_complete : (struct object_id){0};
+            point.receipt.is_broken = d->is_broken && point_is_partial(&point);
+            describe_point(d, p->metadata->image, &point);
+        }
+        point.receipt.names = d->names;
         err = point_write(c, &point, p->deadline);
     }
-    arena_drop(&a);
+    if (is_point)
+        d->newest_point = point.id;
+    if (is_point && !point_is_partial(&point))
+        d->last_complete = point.id;
+    d->is_broken = point.receipt.is_broken;
     return err;
 }
 
 enum err draft_publish(struct draft *d, struct bucket_call *c, const struct publication *p)
 {
-    enum err err;
+    enum err err = draft_write_pages(d, c, p->stamp);
+    struct arena a;
 
-    if ((err = write_pages(d, c, p->stamp)) || (p->kind == OBJECT_POINT && (err = write_snapshot(d, c, p))) ||
-        (err = write_point(d, c, p))) {
+    d->n_page_failures += object_is_lost(err);
+    arena_init(&a, d->heap, SIZE_MAX);
+    if (!err && p->kind == OBJECT_POINT)
+        err = write_snapshot(d, c, p, &a);
+    err = err ?: write_point(d, c, p, &a);
+    arena_drop(&a);
+    if (err)
         draft_close(d);
-        return err;
-    }
-    d->n_page_failures = 0;
-    if (p->kind == OBJECT_POINT)
-        d->newest_point = d->base;
-    return E_OK;
+    else
+        d->n_page_failures = 0;
+    return err;
 }

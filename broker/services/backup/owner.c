@@ -1,12 +1,14 @@
 #include "broker/services/backup/owner.h"
 #include "broker/services/backup/attempt.h"
 #include "broker/services/backup/fresh_image.h"
+#include <stdio.h>
 #include <sys/param.h>
 
 enum {
     FIRST_ATTEMPT_MS = 3000, /* a new owner lets the leaders settle */
     RETRY_DOUBLINGS = 4,     /* of the back-off, until it is backup.interval.ms */
-    PAUSE_PER_FAILED_HOLD = 4
+    PAUSE_PER_FAILED_HOLD = 4,
+    ATTEMPTS_UNTIL_PARTIAL = 3 /* a change of leaders is over by then */
 };
 
 struct backup_owner {
@@ -20,6 +22,9 @@ struct backup_owner {
     bool was_deposed;       /* during the attempt */
     int64_t ended_ns;
     int n_given_up, n_catching_up;
+    int n_incomplete;       /* attempts since the last complete point */
+    int64_t last_point_ns;  /* when the attempt of the last point began, complete or not */
+    int64_t rest_bytes_max; /* attempt.h */
     struct msg *stopped;
     struct fresh_image fresh;
     struct published *held;
@@ -55,8 +60,8 @@ static int64_t next_attempt_ns(const struct backup_owner *o)
 
     if (!o->has_ended_attempt)
         return o->owns_since_ns + MIN(interval_ns(o), FIRST_ATTEMPT_MS * NS_PER_MS);
-    if (last->outcome == ATTEMPT_CATCHING_UP)
-        return o->ended_ns;
+    if (last->hurries)
+        return o->ended_ns + last->held_ns;
     if (last->outcome == ATTEMPT_WRITTEN)
         return MAX(last->began_ns + interval_ns(o), o->ended_ns + last->held_ns);
 
@@ -67,12 +72,11 @@ static int64_t next_attempt_ns(const struct backup_owner *o)
 
 static void resign(struct backup_owner *o)
 {
-    o->owns_since_ns = o->n_given_up = o->n_catching_up = 0;
+    o->owns_since_ns = o->n_given_up = o->n_catching_up = o->n_incomplete = 0;
     o->has_ended_attempt = o->was_deposed = false;
     timer_stop(&o->timer);
     draft_close(&o->draft); /* the next owner's points are newer */
-    o->serving->node->bucket_health->points_owned_since_ms = 0;
-    o->serving->node->bucket_health->last_point_ms = 0;
+    o->serving->node->bucket_health->writes_points = false;
     bucket_problem_set(o->serving->node, BUCKET_POINTS, NULL);
 }
 
@@ -87,8 +91,12 @@ static void schedule(struct backup_owner *o)
     if (o->was_deposed)
         resign(o);
     if (owns && !o->owns_since_ns) {
-        o->owns_since_ns = loop_now(o->serving->loop);
-        node->bucket_health->points_owned_since_ms = io_wall_ms(node->io);
+        o->owns_since_ns = o->last_point_ns = loop_now(o->serving->loop);
+        o->rest_bytes_max = REST_BYTES_MIN;
+        node->bucket_health->writes_points = true;
+        /* The last owner may have found damage, and ended before it could tell. */
+        if (complete_point_get(node).state == POINT_KNOWN)
+            complete_point_set(node, (struct complete_point){.state = POINT_UNKNOWN});
     }
     if (owns)
         timer_set(o->serving->loop, &o->timer, next_attempt_ns(o));
@@ -107,16 +115,23 @@ static void report_outcome(struct backup_owner *o)
 {
     struct node *node = o->serving->node;
     const struct attempt *a = &o->attempt;
+    char text[BUCKET_PROBLEM_MAX + 50];
 
-    node->bucket_health->last_point_ms = o->draft.newest_point.stamp.ms;
     node->bucket_health->points_written += a->outcome == ATTEMPT_WRITTEN;
+    node->bucket_health->partial_points_written += a->outcome == ATTEMPT_PARTIAL;
     node->bucket_health->points_given_up += a->outcome == ATTEMPT_GIVEN_UP;
-    if (a->outcome == ATTEMPT_WRITTEN || a->problem[0])
-        bucket_problem_set(node, BUCKET_POINTS, a->problem[0] ? a->problem : NULL);
+    node->bucket_health->uploaded_bytes += a->uploaded_bytes;
+    node->bucket_health->renewed_bytes += a->renewed_bytes;
+    snprintf(text, sizeof(text), "%s%s", a->problem,
+             a->outcome == ATTEMPT_PARTIAL ? "; partial points go on" : "");
+    if (a->outcome != ATTEMPT_CATCHING_UP)
+        bucket_problem_set(node, BUCKET_POINTS, a->problem[0] ? text : NULL);
 }
 
 static void end_attempt(struct backup_owner *o)
 {
+    const struct attempt *a = &o->attempt;
+
     attempt_drop(&o->attempt);
     release_image(o);
     o->is_busy = false;
@@ -126,8 +141,12 @@ static void end_attempt(struct backup_owner *o)
     }
     o->has_ended_attempt = true;
     o->ended_ns = loop_now(o->serving->loop);
-    o->n_given_up = o->attempt.outcome == ATTEMPT_GIVEN_UP ? o->n_given_up + 1 : 0;
-    o->n_catching_up = o->attempt.outcome == ATTEMPT_CATCHING_UP ? o->n_catching_up + 1 : 0;
+    o->n_given_up = a->problem[0] ? o->n_given_up + 1 : 0;
+    o->n_catching_up = a->hurries ? o->n_catching_up + 1 : 0;
+    o->n_incomplete = a->outcome == ATTEMPT_WRITTEN ? 0 : o->n_incomplete + 1;
+    if (a->outcome == ATTEMPT_WRITTEN || a->outcome == ATTEMPT_PARTIAL)
+        o->last_point_ns = a->began_ns;
+    o->rest_bytes_max = attempt_next_rest_bytes_max(a);
     report_outcome(o);
     schedule(o);
 }
@@ -190,6 +209,7 @@ static void on_stage_ended(struct msg *call)
 {
     struct backup_owner *o = container_of(call, struct backup_owner, job.call);
 
+    complete_point_set(o->serving->node, o->attempt.complete);
     if (o->stopped || o->need == NEED_NOTHING)
         end_attempt(o);
     else if (o->need == NEED_IMAGE)
@@ -202,14 +222,19 @@ static void begin_attempt(struct timer *timer)
 {
     struct backup_owner *o = container_of(timer, struct backup_owner, timer);
     const struct node *node = o->serving->node;
+    const int64_t now = loop_now(o->serving->loop);
 
     o->is_busy = true;
     o->attempt = (struct attempt){.node = node,
                                   .draft = &o->draft,
                                   .bucket = {.bucket = node->bucket, .heap = node->heap},
-                                  .began_ns = loop_now(o->serving->loop),
+                                  .began_ns = now,
                                   .n_given_up = o->n_given_up,
-                                  .n_catching_up = o->n_catching_up};
+                                  .n_catching_up = o->n_catching_up,
+                                  .may_be_partial = o->n_incomplete >= ATTEMPTS_UNTIL_PARTIAL &&
+                                                    now - o->last_point_ns >= interval_ns(o),
+                                  .rest_bytes_max = o->rest_bytes_max,
+                                  .complete = complete_point_get(node)};
     fresh_image_await(&o->fresh, o->serving, on_image_confirmed);
 }
 

@@ -7,6 +7,8 @@
 #pragma once
 #include "broker/data/replica/log_mark.h"
 #include "bucket/format/point.h"
+#include "log/log.h"
+#include "metadata/kinds/tiers.h"
 
 /* What a point must have of a partition. */
 struct series_goal {
@@ -19,6 +21,7 @@ struct series {
     struct series_goal goal;
     int32_t proven_epoch; /* by rule 2; -1: none */
     int32_t rewrites;     /* of the log at the last copy in that epoch; -1: unknown */
+    bool has_caught_up;   /* since its base began, it has reached a goal */
 };
 
 /* For new bases. */
@@ -27,7 +30,7 @@ struct series_source {
     int64_t now_ms;
 };
 
-struct series series_from_point(const struct point_partition *saved);
+struct series series_from_point(const struct point_partition *saved, int64_t last_complete_point_ms);
 bool series_has_runs(const struct series *s);
 bool series_is_proven(const struct series *s);
 bool series_is_complete(const struct series *s);
@@ -39,15 +42,27 @@ void series_begin_base(struct series *s, struct series_source *source);
 bool series_add_run(struct series *s, const struct run *run); /* false: it doesn't fit */
 /* Returns true, and no longer counts the run, if the start has passed it. */
 bool series_drop_run(struct series *s, const struct run *run);
+/* Returns the tier's records, and what the series has after them, for a partition whose log wasn't marked. `tier` may be NULL. */
+struct point_partition series_join_tier(const struct series *s, const struct image_tier *tier);
 
-/* Whether a new base would free enough of the bucket. */
+/* ---- what is uploaded again, only to save space ----
+ *
+ * A pack has runs of many partitions, and stays as long as one of them is needed. So series with similar lifetimes share packs. Their
+ * packs then expire as a whole, and a topic that keeps its records for a week is never uploaded again. */
+
+/* The first ones are for up to 3 hours, 12 hours, 2 days, 8 days, 32 days and 128 days. */
+enum lifetime { LIFETIME_SHORTEST, LIFETIME_UNLIMITED = 6, LIFETIME_COMPACTED };
+enum lifetime lifetime_of(const struct log_config *settings, bool is_tiered);
+
+/* A renewal is a new base that frees enough of the bucket, or of its lists, to be worth its upload. */
 enum renewal {
     RENEWAL_NONE,
-    RENEWAL_DUE,    /* points go on with this series until the new one has caught up */
-    RENEWAL_OVERDUE /* that hasn't worked, so points wait for the new one */
+    RENEWAL_DUE, /* if the budget allows it. Points go on with this series until the new one has caught up */
+    RENEWAL_OVERDUE /* that hasn't worked, so complete points wait for the new one */
 };
-struct renewal_limits {
-    int64_t now_ms, retention_ms;
-    int64_t runs_max; /* of a series with small runs, so that a point stays below POINT_RUNS_MAX */
-};
-enum renewal series_renewal(const struct series *s, bool is_compacted, const struct renewal_limits *limits);
+enum renewal series_renewal(const struct series *s, enum lifetime lifetime, int64_t now_ms,
+                            int64_t retention_ms);
+
+/* The budget. Each byte of new records earns a quarter of a byte for renewals, and each point a MiB. A renewal begins only while there is
+ * credit, but may overdraw it. For example, after a renewal of 100 GB the next one waits until 400 GB of new records are uploaded. */
+int64_t renewal_credit_after(int64_t credit, int64_t new_bytes, int64_t renewed_bytes, bool is_point);

@@ -47,14 +47,15 @@ static void report_round(struct sweeper *s)
     if (is_held || !s->err)
         bucket_problem_set(node, BUCKET_HOLD, is_held ? s->sweep.hold : NULL);
     if (s->sweep.is_due || is_held)
-        s->sweep_has_failed = s->err && !is_held;
+        s->sweep_has_failed =
+            s->err && !is_held && !s->sweep.has_reported_damage; /* each round reports that anew */
     if (s->err || !s->sweep_has_failed)
         bucket_problem_set(node, BUCKET_SWEEP, s->err ? s->call.why : NULL);
 }
 
 static void end_round(struct sweeper *s)
 {
-    const bool hurries = s->sweep.hold[0] || (s->err && !s->sweep.is_due);
+    const bool hurries = s->sweep.hold[0] || (s->err && !s->sweep.is_due && !s->sweep.has_reported_damage);
 
     if (!atomic_load(&s->canceled) && s->err != E_CANCELED)
         report_round(s);
@@ -123,6 +124,7 @@ static void on_timer(struct timer *timer)
 {
     struct sweeper *s = container_of(timer, struct sweeper, timer);
     struct node *node = s->serving->node;
+    const struct complete_point point = complete_point_get(node);
 
     if (s->doubt == DOUBT_WAITS) {
         s->doubt = DOUBT_OVER;
@@ -130,11 +132,16 @@ static void on_timer(struct timer *timer)
         s->step = SURVEYING;
         atomic_store(&s->canceled, false);
         s->call = (struct bucket_call){.bucket = node->bucket, .heap = node->heap, .canceled = &s->canceled};
-        s->sweep = (struct sweep){.call = &s->call,
-                                  .cluster_id = node->cluster_id,
-                                  .settings.grace_ms = config_int(node->config, C_bucket_grace_ms),
-                                  .watch = &s->watch,
-                                  .began = io_clock(node->io)};
+        s->sweep =
+            (struct sweep){.call = &s->call,
+                           .cluster_id = node->cluster_id,
+                           .settings.grace_ms = config_int(node->config, C_bucket_grace_ms),
+                           .watch = &s->watch,
+                           .complete_point = point.state == POINT_KNOWN &&
+                                                     config_int(s->serving->config, C_backup_interval_ms) > 0
+                                                 ? point.number
+                                                 : 0,
+                           .began = io_clock(node->io)};
     }
     fresh_image_await(&s->fresh, s->serving, on_fresh_image);
 }

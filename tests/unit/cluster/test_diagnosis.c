@@ -160,6 +160,15 @@ static void point_recent(struct world *w)
 {
     REPORT_BUCKET(w, 0, .point_interval_ms = 60000, .point_age_ms = 240000);
 }
+static void point_broken(struct world *w)
+{
+    REPORT_BUCKET(w, 0, .point_interval_ms = 60000, .is_point_broken = true);
+}
+static void bucket_url_missing(struct world *w)
+{
+    REPORT_BUCKET(w, 1, .point_interval_ms = 60000);
+    w->brokers[0].lacks_bucket = true;
+}
 static void point_old(struct world *w)
 {
     REPORT_BUCKET(w, 0, .point_interval_ms = 60000, .point_age_ms = 360000, .point_problem = SLICE("why"));
@@ -304,7 +313,9 @@ static const struct {
      "bucket.* settings"},
     {object_missing, VERDICT_CRITICAL, "broker 2 can't read tiered records: why", "objects back"},
     {point_recent, VERDICT_OK, NULL, NULL},
-    {point_old, VERDICT_WARNING, "no restore point for 6 min", "would lose"},
+    {point_old, VERDICT_WARNING, "no complete restore point for 6 min", "would lose"},
+    {point_broken, VERDICT_WARNING, "has lost objects", "lifecycle rule"},
+    {bucket_url_missing, VERDICT_WARNING, "no bucket.url", "the same bucket.* settings"},
     {group_lags, VERDICT_WARNING, "consumer group billing falls further behind",
      "`weir consumer-groups --describe --group billing -b h:1`"},
     {share_group_rejects, VERDICT_OK, NULL, NULL},

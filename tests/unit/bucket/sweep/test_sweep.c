@@ -124,7 +124,7 @@ BUCKET_TEST(bucket_sweep, notices_missing_packs)
 
     CHECK_OK(point_write(&w.call, &damaged.point, INT64_MAX));
     s3_server_remove(w.server, key_of(&damaged.runs[2].index.id));
-    CHECK(sweep_times(MANY) == E_NOENT && strstr(w.call.why, "backup.generation") && exists(garbage));
+    CHECK(sweep_times(MANY) == E_NOENT && strstr(w.call.why, "uploaded again") && exists(garbage));
     write_point_after(&fresh.point, damaged.point.id, 1);
     CHECK(!sweep_times(6) && exists(garbage));
     CHECK(!sweep_times(1) && !exists(garbage));
@@ -165,7 +165,7 @@ static void count_gets(void *arg, int node, enum s3_action action, const char *k
     *(int *)arg += action == S3_GET && !strstr(key, "/points/") && !strstr(key, "/sweep/");
 }
 
-/* A sweep reads the pages and catalogs that points share once. */
+/* A sweep reads the pages and catalogs that points share once, and those of the newest point again for its audit. */
 BUCKET_TEST(bucket_sweep, reads_shared_objects_once)
 {
     struct sample s = sample_objects();
@@ -177,7 +177,7 @@ BUCKET_TEST(bucket_sweep, reads_shared_objects_once)
         write_point_after(&s.point, s.point.id, 1);
     s3_server_watch(w.server, count_gets, &gets);
     CHECK_OK(sweep_times(1));
-    CHECK_EQ(gets, 403);
+    CHECK_EQ(gets, 2 * 403);
 }
 
 /* While a root is damaged nothing goes. Deleting the damaged point ends that. */
@@ -236,6 +236,71 @@ BUCKET_TEST(bucket_sweep, expires_points)
     settings.interval_ms = 0;
     CHECK(!sweep_times(2) && exists(newest.point.id));
     CHECK(!sweep_times(MANY) && s3_server_count(w.server) == 1);
+}
+
+/* However long partial points go on, the last complete one stays, with its objects. The next complete one ends that. */
+BUCKET_TEST(bucket_sweep, keeps_the_last_complete_point)
+{
+    struct sample complete = sample_objects(), partial = sample_objects();
+
+    settings.retention_ms = MINUTE_MS;
+    CHECK_OK(point_write(&w.call, &complete.point, INT64_MAX));
+    partial.point.partial_why = SLICE("why");
+    partial.point.last_complete = complete.point.id;
+    write_point_after(&partial.point, complete.point.id, MINUTE_MS);
+    const struct object_id first_partial = partial.point.id;
+    write_point_after(&partial.point, partial.point.id, MINUTE_MS);
+    CHECK(!sweep_times(MANY) && !exists(first_partial));
+    CHECK(exists(complete.point.id) && exists(complete.runs[2].index.id));
+    partial.point.partial_why = SLICE_NULL;
+    write_point_after(&partial.point, partial.point.id, MINUTE_MS);
+    CHECK(!sweep_times(MANY) && !exists(complete.runs[2].index.id));
+}
+
+/* No point of an older lineage expires: not before the new lineage's first point, not after it, and not with the backup turned off. */
+BUCKET_TEST(bucket_sweep, expires_nothing_of_an_older_lineage)
+{
+    struct sample old = sample_objects(), fork = sample_objects();
+
+    settings.retention_ms = QUARTER_MS;
+    CHECK_OK(point_write(&w.call, &old.point, INT64_MAX));
+    const struct object_id oldest = old.point.id;
+    write_point_after(&old.point, oldest, MINUTE_MS);
+    w.image->opening.ms++;
+    release();
+    CHECK(!sweep_times(1) && exists(oldest));
+    fork.point.lineage = 3;
+    fork.point.previous = old.point.id;
+    fork.point.id = point_id_after(w.io, stamp(), &old.point.id);
+    CHECK_OK(point_write(&w.call, &fork.point, INT64_MAX));
+    settings.interval_ms = 0;
+    CHECK(!sweep_times(MANY) && !exists(fork.point.id));
+    CHECK(exists(oldest) && exists(old.point.id) && exists(old.runs[2].index.id));
+}
+
+/* An archived pack can't be restored, although it is listed. The writer learns which series has lost it, until no point needs it. */
+BUCKET_TEST(bucket_sweep, takes_an_archived_pack_for_lost)
+{
+    const struct sample s = sample_objects();
+    struct sample fresh = sample_objects();
+    struct backup_damage damage;
+
+    CHECK_OK(point_write(&w.call, &s.point, INT64_MAX));
+    s3_server_archive(w.server, key_of(&s.runs[2].index.id), true);
+    CHECK(sweep_times(1) == E_NOENT && !damage_read(&w.call, stamp().cluster, &w.arena, &damage));
+    CHECK(damage.point == 1 && damage_has_series(&damage, 9));
+    write_point_after(&fresh.point, s.point.id, 1);
+    CHECK(!run_round(&watch) && !damage_read(&w.call, stamp().cluster, &w.arena, &damage) && !damage.why.len);
+}
+
+/* The point that the brokers report may itself be lost. */
+BUCKET_TEST(bucket_sweep, misses_the_reported_point)
+{
+    CHECK(!sweep_times(1) && !bucket_wait(&w.call, QUARTER_MS));
+    struct sweep s = new_round(&watch);
+    s.complete_point = 7;
+    CHECK(!sweep_survey(&s, w.image) && sweep_conclude(&s, w.image) == E_NOENT && s.damage.point == 7);
+    sweep_drop(&s);
 }
 
 /* A clock that jumps ahead by a year costs an eighth of the points, and one that jumps back none. */

@@ -2,6 +2,7 @@
  * leads all partitions. */
 #include "broker/services/backup/attempt.h"
 #include "broker/services/backup/copy.h"
+#include "bucket/sweep/sweep.h"
 #include "proto/schema/BackupCopy.h"
 #include "proto/schema/BackupCut.h"
 #include "tests/unit/bucket/sample_bucket.h"
@@ -18,7 +19,10 @@ static struct {
     bool has_other_bucket;
     void (*on_step)(enum cut_step step, struct BackupCutResponse *out); /* before it marks */
     void (*on_copy)(void);
-    int n_holds;
+    bool may_be_partial;
+    int n_catching_up, n_holds, n_lost_tiers;
+    struct BackupCutRequest last_cut;
+    struct BackupCopyRequest_Range last_ranges[TOPICS_MAX];
     int64_t n_copied; /* offsets */
     struct draft draft;
     struct attempt attempt;
@@ -58,6 +62,8 @@ static void *serve_cut(const struct BackupCutRequest *in, struct arena *a)
     struct BackupCutResponse *out = proto_new(&BackupCutResponse_type, a, 1);
 
     x.n_holds += in->step == CUT_HOLD;
+    x.n_lost_tiers += in->lost_tiers.n;
+    x.last_cut = *in;
     if (x.on_step)
         x.on_step(in->step, out);
     out->partitions.v = arena_alloc(a, w.image->n_partitions * sizeof(*out->partitions.v));
@@ -85,6 +91,8 @@ static void *serve_copy(const struct BackupCopyRequest *in, struct arena *a)
         const int64_t asked = r->end_offset - r->start_offset,
                       n = x.copy_max && x.copy_max < asked ? x.copy_max : asked;
 
+        if (i < TOPICS_MAX)
+            x.last_ranges[i] = *r;
         out->results.v[i].last_digest = x.digest;
         out->results.v[i].error_code =
             err_wire(r->last_digest >= 0 && r->last_digest != x.digest ? E_SERIES_BROKEN : x.copy_err);
@@ -121,12 +129,15 @@ static enum attempt_outcome run_attempt(void)
                           .bucket = w.call,
                           .began_ns = io_clock(w.io),
                           .n_given_up = a->problem[0] != 0,
+                          .n_catching_up = x.n_catching_up,
+                          .may_be_partial = x.may_be_partial,
+                          .rest_bytes_max = REST_BYTES_MIN,
                           .metadata = &metadata,
                           .is_metadata_fresh = true};
     for (enum attempt_need need; (need = attempt_continue(a)) != NEED_NOTHING;) {
-        struct node_call *call = &a->leaders.v[0].call;
+        struct node_call *call = a->leaders.n > 0 ? &a->leaders.v[0].call : NULL;
 
-        if (need == NEED_RESPONSES)
+        if (need == NEED_RESPONSES && call && call->in)
             call->out = call->api_key == API_BackupCut ? serve_cut(call->in, call->arena)
                                                        : serve_copy(call->in, call->arena);
     }
@@ -148,14 +159,46 @@ static struct restore_point expect_point(void)
     return point;
 }
 
+static struct restore_point expect_partial_point(const char *why)
+{
+    struct restore_point point;
+    struct runs *runs;
+
+    x.may_be_partial = true;
+    CHECK_EQ(run_attempt(), ATTEMPT_PARTIAL);
+    x.may_be_partial = false;
+    CHECK_OK(point_read(&w.call, &x.draft.newest_point, &w.arena, &point));
+    CHECK_OK(point_read_runs(&w.call, &point, NULL, 0, &w.arena, &runs));
+    if (!strstr(arena_str(&w.arena, point.partial_why), why))
+        CHECK_STR(arena_str(&w.arena, point.partial_why), why);
+    return point;
+}
+
+static int count_points(void)
+{
+    struct point_ids points;
+
+    CHECK_OK(points_list(&w.call, &w.arena, &points));
+    return points.n;
+}
+
+static int64_t count_runs(void)
+{
+    int64_t n = x.draft.new_runs.n;
+
+    for (int i = 0; i < x.draft.pages.n; i++)
+        n += x.draft.pages.v[i].n_runs;
+    return n;
+}
+
 static void expect_problem(const char *text)
 {
-    const struct object_id before = x.draft.newest_point;
+    const int before = count_points();
 
     CHECK_EQ(run_attempt(), ATTEMPT_GIVEN_UP);
     if (!strstr(x.attempt.problem, text))
         CHECK_STR(x.attempt.problem, text);
-    CHECK(object_id_eq(&before, &x.draft.newest_point));
+    CHECK_EQ(count_points(), before);
 }
 
 static void end_owner(void)
@@ -271,12 +314,26 @@ BUCKET_TEST(backup_attempt, cuts_by_a_recent_image)
     end_owner();
 }
 
+static void lose_leader(void)
+{
+    struct record_partition_change change = partition_unchanged(x.marks[0].topic_id, 0);
+
+    change.leader = -1;
+    replay((struct meta_record){RECORD_PARTITION_CHANGE, .partition_change = change});
+    x.marks[0].leader_epoch++;
+}
+
+static void set_config(enum config_resource type, const char *resource, const char *name, const char *value)
+{
+    replay((struct meta_record){RECORD_CONFIG, .config = {.resource_type = type,
+                                                          .resource_name = SLICE(resource),
+                                                          .name = SLICE(name),
+                                                          .value = SLICE(value)}});
+}
+
 static void disable_backup(const char *topic)
 {
-    replay((struct meta_record){RECORD_CONFIG, .config = {.resource_type = CONFIG_TOPIC,
-                                                          .resource_name = SLICE(topic),
-                                                          .name = SLICE("backup.enable"),
-                                                          .value = SLICE("false")}});
+    set_config(CONFIG_TOPIC, topic, "backup.enable", "false");
 }
 
 /* backup.enable=false lets points go on without a partition's leader. Its offsets stay. */
@@ -285,9 +342,7 @@ BUCKET_TEST(backup_attempt, needs_no_leader_of_what_it_leaves_out)
     add_topic("lost", 1, 10);
     add_topic("t", 1, 10);
     expect_point();
-    struct record_partition_change change = partition_unchanged(x.marks[0].topic_id, 0);
-    change.leader = -1;
-    replay((struct meta_record){RECORD_PARTITION_CHANGE, .partition_change = change});
+    lose_leader();
     expect_problem("lost-0 has no leader");
     disable_backup("lost");
     const struct point_partition *p = expect_point().partitions.v;
@@ -339,7 +394,7 @@ BUCKET_TEST(backup_attempt, takes_a_new_base_after_a_loss)
     end_owner();
 }
 
-/* After a damaged point the backup continues the one before, and after a damaged page it begins anew. */
+/* After a damaged point the backup continues the one before, and after a damaged page it uploads the partitions again that had runs there. */
 BUCKET_TEST(backup_attempt, outlives_damaged_objects)
 {
     add_topic("t", 1, 10);
@@ -363,7 +418,7 @@ BUCKET_TEST(backup_attempt, notices_different_buckets)
     add_topic("t", 1, 10);
     x.has_other_bucket = true;
     expect_problem("broker 1 can't see what broker 2 has uploaded");
-    CHECK_EQ(draft_count_runs(&x.draft), 0);
+    CHECK_EQ(count_runs(), 0);
     end_owner();
 }
 
@@ -395,32 +450,250 @@ BUCKET_TEST(backup_attempt, keeps_points_small)
         CHECK(expect_point().pages.n <= 6);
         arena_reset(&w.arena);
     }
-    CHECK(draft_count_runs(&x.draft) < 8 * 350);
+    CHECK(count_runs() < 8 * 350);
     replay((struct meta_record){RECORD_REMOVE_TOPIC, .remove_topic = {x.marks[0].topic_id}});
     for (int i = 0; i < 6; i++)
         expect_point();
-    CHECK_EQ(draft_count_runs(&x.draft), 1);
+    CHECK_EQ(count_runs(), 1);
     end_owner();
 }
 
-/* Tiered records aren't uploaded again, and with backup.enable=false none are. */
-BUCKET_TEST(backup_attempt, leaves_out_records)
+/* The first topic gets the tiered offsets 0 to 3. */
+static struct sample add_tier(void)
 {
-    const struct object_ref catalog = sample_objects().catalog_ref;
+    const struct sample sample = sample_objects();
     uint8_t encoded[OBJECT_REF_BYTES];
 
-    add_topic("tiered", 1, 10);
-    add_topic("off", 1, 10);
-    object_ref_encode(&catalog, encoded);
+    object_ref_encode(&sample.catalog_ref, encoded);
     replay((struct meta_record){
         RECORD_TIER,
         .tier = {.topic_id = x.marks[0].topic_id, .end = 4, .catalog = slice_of(encoded, sizeof(encoded))}});
+    return sample;
+}
+
+/* Tiered records aren't uploaded again, and with backup.enable=false none are. But a point always names the tiered ones. */
+BUCKET_TEST(backup_attempt, leaves_out_records)
+{
+    add_topic("tiered", 1, 10);
+    add_topic("off", 1, 10);
+    const struct object_ref catalog = add_tier().catalog_ref;
     disable_backup("off");
     const struct point_partition *p = expect_point().partitions.v;
     CHECK(p[0].start == 0 && p[0].runs_from == 4 && object_id_eq(&p[0].catalog.id, &catalog.id));
     CHECK(p[1].start == 10 && p[1].end == 10);
     CHECK_EQ(x.n_copied, 6);
+    disable_backup("tiered");
+    p = expect_point().partitions.v;
+    CHECK(p[0].start == 0 && p[0].end == 4 && object_id_eq(&p[0].catalog.id, &catalog.id));
     end_owner();
+}
+
+/* Without a leader a partition is stale, and keeps what it had. The others go on, no commit is held, and the last complete point stays
+ * the one that counts, also for the next owner. */
+BUCKET_TEST(backup_attempt, writes_partial_points_without_a_leader)
+{
+    add_topic("lost", 1, 10);
+    add_topic("t", 1, 10);
+    const struct object_id complete = expect_point().id;
+    lose_leader();
+    for (int i = 0; i < 2; i++, end_owner()) {
+        x.marks[1].end_offset++;
+        const struct restore_point point = expect_partial_point("lost-0 has no leader");
+        const struct point_partition *p = point.partitions.v;
+
+        CHECK(p[0].is_stale && p[0].end == 10 && !p[1].is_stale && p[1].end == 11 + i);
+        CHECK(object_id_eq(&point.last_complete, &complete));
+        CHECK_EQ(x.attempt.complete.number, point_number(&complete));
+    }
+    CHECK_EQ(x.n_holds, 1);
+    raise_leader_epoch();
+    expect_point();
+    CHECK_EQ(x.n_copied, 22);
+    end_owner();
+}
+
+static void refuse_all_steps(enum cut_step step, struct BackupCutResponse *out)
+{
+    out->error_code = err_wire(E_INVALID_CONFIG);
+    x.n_topics = 0;
+}
+
+/* A partition whose leader doesn't take part is stale, also if nothing of it was ever uploaded. */
+BUCKET_TEST(backup_attempt, takes_no_silent_partition_for_empty)
+{
+    add_topic("t", 1, 10);
+    x.on_step = refuse_all_steps;
+    CHECK(expect_partial_point("broker 2").partitions.v[0].is_stale);
+    end_owner();
+}
+
+/* A cluster has no complete point until its restore has ended. */
+BUCKET_TEST(backup_attempt, writes_partial_points_during_a_restore)
+{
+    add_topic("t", 1, 10);
+    set_config(CONFIG_BROKER, "", "restore.progress", "filling x");
+    expect_partial_point("restore");
+    set_config(CONFIG_BROKER, "", "restore.progress", "finished x");
+    expect_point();
+    end_owner();
+}
+
+/* A large base is uploaded after the other partitions' records, in packs of its own, and only it is throttled. */
+BUCKET_TEST(backup_attempt, lets_no_large_base_hold_up_the_others)
+{
+    add_topic("large", 1, 1000);
+    add_topic("small", 1, 10);
+    x.marks[0].bytes = (int64_t)1 << 40;
+    x.copy_max = 10;
+    CHECK_EQ(run_attempt(), ATTEMPT_CATCHING_UP);
+    CHECK(uuid_eq(x.last_ranges[0].topic_id, x.marks[1].topic_id) && !x.last_ranges[0].is_throttled);
+    CHECK(x.last_ranges[1].is_throttled && x.last_ranges[1].begins_pack);
+    x.n_catching_up = 3;
+    const struct point_partition *p = expect_partial_point("MiB left to upload").partitions.v;
+    CHECK(p[0].is_stale && p[0].end == 20 && !p[1].is_stale && x.attempt.hurries);
+    end_owner();
+}
+
+/* Topics whose records expire at very different times begin packs of their own, the short-lived ones first. */
+BUCKET_TEST(backup_attempt, packs_by_lifetime)
+{
+    add_topic("for-ever", 1, 10);
+    add_topic("week", 2, 10);
+    add_topic("hour", 1, 10);
+    set_config(CONFIG_TOPIC, "for-ever", "retention.ms", "-1");
+    set_config(CONFIG_TOPIC, "hour", "retention.ms", "3600000");
+    expect_point();
+    const struct BackupCopyRequest_Range *r = x.last_ranges;
+    CHECK(r[0].topic_id.b[0] == 3 && r[1].topic_id.b[0] == 2 && r[3].topic_id.b[0] == 1);
+    CHECK(r[1].begins_pack && !r[2].begins_pack && r[3].begins_pack);
+    end_owner();
+}
+
+static enum err sweep_once(struct sweep_watch *watch)
+{
+    enum err err = E_OK;
+
+    for (int i = 0; i < 2; i++) {
+        CHECK_OK(bucket_wait(&w.call, 1000));
+        struct sweep s = {.call = &w.call,
+                          .cluster_id = CLUSTER,
+                          .settings = {4000, 60000, INT32_MAX},
+                          .watch = watch,
+                          .began = io_clock(w.io)};
+        err = sweep_survey(&s, w.image) ?: sweep_conclude(&s, w.image);
+        sweep_drop(&s);
+    }
+    return err;
+}
+
+static struct object_id last_pack_of(const struct restore_point *point, int partition)
+{
+    struct runs *runs;
+
+    CHECK_OK(point_read_runs(&w.call, point, &partition, 1, &w.arena, &runs));
+    return runs->v[runs->n - 1].index.id;
+}
+
+/* After a sweep has missed a pack, no owner reports a complete point until the one partition concerned is uploaded again. */
+BUCKET_TEST(backup_attempt, takes_a_new_base_after_a_lost_pack)
+{
+    struct sweep_watch watch = {0};
+
+    add_topic("t", 1, 10);
+    add_topic("other", 1, 100);
+    expect_point();
+    x.marks[0].end_offset++;
+    const struct restore_point point = expect_point();
+    const struct object_id pack = last_pack_of(&point, 0);
+    s3_server_remove(w.server, key_of(&pack));
+    CHECK_EQ(sweep_once(&watch), E_NOENT);
+    x.copy_err = E_CORRUPT_MESSAGE;
+    for (int i = 0; i < 2; i++, end_owner()) {
+        expect_partial_point("t-0");
+        CHECK(x.attempt.complete.state == POINT_BROKEN && x.last_cut.point_state == POINT_BROKEN);
+    }
+    x.copy_err = E_OK;
+    expect_point();
+    CHECK(x.last_cut.step == CUT_REPORT && x.last_cut.point_state == POINT_KNOWN);
+    CHECK_EQ(x.n_copied, 111 + 11);
+    CHECK_OK(sweep_once(&watch));
+    end_owner();
+}
+
+/* The next point doesn't refer to a snapshot that a sweep has missed, although the metadata is the same. */
+BUCKET_TEST(backup_attempt, replaces_a_lost_snapshot)
+{
+    add_topic("t", 1, 10);
+    const struct object_id snapshot = expect_point().snapshot.v[0].id;
+    s3_server_remove(w.server, key_of(&snapshot));
+    CHECK_EQ(sweep_once(&(struct sweep_watch){0}), E_NOENT);
+    CHECK(stored(&expect_point().snapshot.v[0].id).p);
+    end_owner();
+}
+
+/* While a tiered object is missing, points are partial, and the leader is asked to upload it again. */
+BUCKET_TEST(backup_attempt, calls_no_point_complete_without_its_tiered_records)
+{
+    struct sweep_watch watch = {0};
+
+    add_topic("tiered", 1, 10);
+    const struct object_id pack = add_tier().runs[1].index.id;
+    const struct slice content = arena_copy(&w.arena, stored(&pack));
+    expect_point();
+    s3_server_remove(w.server, key_of(&pack));
+    CHECK_EQ(sweep_once(&watch), E_NOENT);
+    CHECK(expect_partial_point("lost some of its tiered records").partitions.v[0].is_stale);
+    CHECK_EQ(x.n_lost_tiers, 1);
+    s3_server_put(w.server, key_of(&pack), content);
+    CHECK_OK(sweep_once(&watch));
+    expect_point();
+    end_owner();
+}
+
+/* An empty cluster with the id of a burnt one begins a new lineage, and claims no point of the old one. An election begins none. */
+BUCKET_TEST(backup_attempt, begins_a_lineage_after_a_fork)
+{
+    add_topic("t", 1, 10);
+    expect_point();
+    end_owner();
+    w.image->opening = (struct epoch_opening){++w.image->epoch, ++w.image->offset, 77};
+    CHECK_EQ(expect_point().lineage, 0);
+    end_owner();
+    w.image->opening.ms++;
+    lose_leader();
+    const struct restore_point first = expect_partial_point("no leader");
+    CHECK(first.lineage == 3 && !first.last_complete.kind && x.attempt.complete.state == POINT_UNKNOWN);
+    end_owner();
+    raise_leader_epoch();
+    CHECK_EQ(expect_point().lineage, 3);
+    end_owner();
+}
+
+static void count_gets(void *arg, int node, enum s3_action action, const char *key, struct slice content)
+{
+    *(int *)arg += action == S3_GET;
+}
+
+/* One request finds the last point of a deleted topic, that of its namesake, or that no point has the name. */
+BUCKET_TEST(backup_attempt, remembers_deleted_topics)
+{
+    struct topic_search found;
+    struct point_ids points;
+    static int gets;
+
+    for (int i = 0; i < 2; i++, end_owner()) {
+        add_topic("gone", 1, 10);
+        expect_point();
+        expect_point();
+        replay((struct meta_record){RECORD_REMOVE_TOPIC, .remove_topic = {x.marks[i].topic_id}});
+        expect_point();
+    }
+    CHECK_OK(points_list(&w.call, &w.arena, &points));
+    s3_server_watch(w.server, count_gets, &gets);
+    CHECK_OK(points_find_topic(&w.call, &points, SLICE("gone"), &found));
+    CHECK(found.newest == 4 && found.namesake == 1);
+    CHECK_OK(points_find_topic(&w.call, &points, SLICE("mistyped"), &found));
+    CHECK(found.newest == -1 && found.n_unknown == 0 && gets == 2);
 }
 
 /* 50,000 busy partitions need a few objects for each point. */

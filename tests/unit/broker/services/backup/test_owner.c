@@ -80,7 +80,7 @@ static bool is_zero(void *arg)
 static void await_step(struct world *w, enum cut_step step)
 {
     await_point(w, OWNER);
-    w->steps_left = (int)step + 1;
+    w->steps_left = 1 + (int)step + 1; /* the last attempt has yet to send CUT_REPORT */
     CHECK(sim_run(w->nodes.sim, is_zero, &w->steps_left, WAIT_MS * NS_PER_MS));
 }
 

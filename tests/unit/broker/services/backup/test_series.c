@@ -67,40 +67,66 @@ TEST(backup_series, takes_only_runs_that_fit)
 static const struct {
     int32_t n_runs;
     int64_t mib, weeks;
-    bool is_compacted; /* to one MiB */
+    enum lifetime lifetime; /* a compacted log has one MiB */
     enum renewal result;
 } RENEWALS[] = {
-    {100, 1, 0, false, RENEWAL_NONE},      {1000, 1, 0, false, RENEWAL_DUE},
-    {1000, 1000, 0, false, RENEWAL_NONE},  {1000, 1000, 2, false, RENEWAL_DUE},
-    {100, 1000, 9, false, RENEWAL_NONE},   {6000, 1000, 0, false, RENEWAL_DUE},
-    {10, 2, 0, true, RENEWAL_NONE},        {10, 3, 0, true, RENEWAL_DUE},
-    {100, 1000, 0, true, RENEWAL_OVERDUE},
+    {100, 1, 0, LIFETIME_UNLIMITED, RENEWAL_NONE},
+    {1000, 1, 0, LIFETIME_SHORTEST, RENEWAL_DUE},
+    {1000, 1000, 0, LIFETIME_UNLIMITED, RENEWAL_NONE},
+    {1000, 1000, 2, LIFETIME_UNLIMITED, RENEWAL_DUE},
+    {100, 1000, 9, LIFETIME_UNLIMITED, RENEWAL_NONE},
+    {30000, 4000, 9, LIFETIME_UNLIMITED - 1, RENEWAL_NONE},
+    {10, 2, 0, LIFETIME_COMPACTED, RENEWAL_NONE},
+    {10, 3, 0, LIFETIME_COMPACTED, RENEWAL_DUE},
+    {100, 1000, 0, LIFETIME_COMPACTED, RENEWAL_OVERDUE},
 };
 
-/* A series is renewed if it is scattered, keeps old packs, or is far larger than its log; but never from a log in doubt. */
+/* A series is renewed if it is scattered, keeps old packs for ever, or is far larger than its log; but never from a log in doubt. */
 TEST_EACH(backup_series, is_renewed_when_that_pays, RENEWALS)
 {
-    const struct renewal_limits limits = {row->weeks * WEEK_MS, WEEK_MS, 5000};
     struct series s = sample();
 
     s.saved.n_runs = row->n_runs;
     s.saved.bytes = row->mib * MIB;
     s.goal.log.bytes = MIB;
-    CHECK_EQ(series_renewal(&s, row->is_compacted, &limits), row->result);
+    CHECK_EQ(series_renewal(&s, row->lifetime, row->weeks * WEEK_MS, WEEK_MS), row->result);
     s.goal.log.is_trusted = false;
-    CHECK_EQ(series_renewal(&s, row->is_compacted, &limits), RENEWAL_NONE);
+    CHECK_EQ(series_renewal(&s, row->lifetime, row->weeks * WEEK_MS, WEEK_MS), RENEWAL_NONE);
 }
 
 /* Series that have begun together aren't all renewed at once. */
 TEST(backup_series, renewals_are_spread)
 {
-    const struct renewal_limits limits = {WEEK_MS / 2 * 3, WEEK_MS, INT64_MAX};
     int n = 0;
 
     for (int i = 0; i < 1000; i++) {
         const struct series s = sample();
 
-        n += series_renewal(&s, false, &limits) == RENEWAL_DUE;
+        n += series_renewal(&s, LIFETIME_UNLIMITED, WEEK_MS / 2 * 3, WEEK_MS) == RENEWAL_DUE;
     }
     CHECK(n > 400 && n < 600);
+}
+
+static const struct {
+    int64_t tier_start, tier_end;
+    int64_t start, runs_from, end;
+} JOINS[] = {{0, 15, 0, 15, 20},
+             {0, 10, 0, 10, 20},
+             {5, 30, 5, 30, 30},
+             {0, 5, 10, 10, 20} /* a gap */,
+             {15, 15, 10, 10, 20}};
+
+/* A partition that wasn't marked gets its tiered records and what was uploaded after them, without a gap. */
+TEST_EACH(backup_series, joins_the_tier_without_a_gap, JOINS)
+{
+    const struct series s = sample();
+    uint8_t catalog[OBJECT_REF_BYTES];
+
+    object_ref_encode(&(struct object_ref){.id.kind = OBJECT_CATALOG}, catalog);
+    const struct point_partition p =
+        series_join_tier(&s, &(struct image_tier){.start = row->tier_start,
+                                                  .end = row->tier_end,
+                                                  .catalog = slice_of(catalog, sizeof(catalog))});
+    CHECK(p.start == row->start && p.runs_from == row->runs_from && p.end == row->end);
+    CHECK_EQ(p.catalog.id.kind != 0, p.start < p.runs_from);
 }

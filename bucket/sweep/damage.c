@@ -1,0 +1,115 @@
+/* The damage is an object with one document (format/encoding.h):
+ *
+ *     damage  cluster 4, number of the point 4, list of series 8, list of ids, list of tiers, list of the bytes of the reason
+ *     tier    topic id 16, partition 4, end offset 8 */
+#include "bucket/sweep/damage.h"
+#include "bucket/format/encoding.h"
+#include <stdlib.h>
+
+#define DAMAGE_NAME "sweep/damage"
+enum { TIER_BYTES = 28 };
+
+static int compare_series(const void *a, const void *b)
+{
+    return COMPARE(*(const uint64_t *)a, *(const uint64_t *)b);
+}
+
+void damage_add_point(struct backup_damage *d, struct arena *a, const struct restore_point *point,
+                      const struct audit *audit)
+{
+    for (int i = 0; i < point->partitions.n; i++)
+        if (range_is_lost(&audit->partitions[i].runs))
+            *vector_add(a, &d->series) = point->partitions.v[i].series;
+    if (d->series.n > 1)
+        qsort(d->series.v, (size_t)d->series.n, sizeof(*d->series.v), compare_series);
+    for (int i = 0; i < audit->lost_pages.n; i++)
+        *vector_add(a, &d->objects) = audit->lost_pages.v[i];
+    if (audit->is_snapshot_lost)
+        *vector_add(a, &d->objects) = point->snapshot.v[0].id;
+    if (d->why.len == 0)
+        d->why = arena_copy(a, SLICE(audit->why));
+}
+
+bool damage_has_series(const struct backup_damage *d, uint64_t series)
+{
+    return d->series.n > 0 &&
+           bsearch(&series, d->series.v, (size_t)d->series.n, sizeof(series), compare_series);
+}
+
+bool damage_has_object(const struct backup_damage *d, const struct object_id *id)
+{
+    for (int i = 0; i < d->objects.n; i++)
+        if (d->objects.v[i].random == id->random && object_id_eq(&d->objects.v[i], id))
+            return true;
+    return false;
+}
+
+struct read_damage {
+    uint32_t cluster;
+    struct backup_damage damage;
+};
+
+static void decode_damage(struct decoder *d, void *out)
+{
+    struct read_damage *read = out;
+    struct backup_damage *x = &read->damage;
+
+    decode_require(d, decode_int(d, 4) == read->cluster);
+    x->point = (uint32_t)decode_int(d, 4);
+    decode_vector(d, &x->series, 8);
+    for (int i = 0; i < x->series.n; i++) {
+        x->series.v[i] = decode_int(d, 8);
+        decode_require(d, i == 0 || x->series.v[i - 1] <= x->series.v[i]);
+    }
+    decode_vector(d, &x->objects, OBJECT_ID_BYTES);
+    for (int i = 0; i < x->objects.n; i++)
+        x->objects.v[i] = decode_id(d);
+    decode_vector(d, &x->tiers, TIER_BYTES);
+    for (int i = 0; i < x->tiers.n; i++) {
+        x->tiers.v[i].topic = decode_uuid(d);
+        x->tiers.v[i].index = (int32_t)decode_natural(d, 4);
+        x->tiers.v[i].end = decode_natural(d, 8);
+    }
+    x->why = decode_slice(d);
+    decode_require(d, x->why.len > 0 && x->why.len < BUCKET_WHY_MAX);
+}
+
+enum err damage_read(struct bucket_call *c, uint32_t cluster, struct arena *a, struct backup_damage *out)
+{
+    struct read_damage read = {.cluster = cluster};
+    const enum err err = sealed_read(c, DAMAGE_NAME, a, decode_damage, &read);
+
+    *out = err ? (struct backup_damage){0} : read.damage;
+    return object_is_lost(err) ? E_OK : err;
+}
+
+enum err damage_write(struct bucket_call *c, uint32_t cluster, const struct backup_damage *d)
+{
+    struct bytes b = {.heap = c->heap};
+
+    encode_int(&b, 4, cluster);
+    encode_int(&b, 4, d->point);
+    encode_int(&b, 4, d->series.n);
+    for (int i = 0; i < d->series.n; i++)
+        encode_int(&b, 8, d->series.v[i]);
+    encode_int(&b, 4, d->objects.n);
+    for (int i = 0; i < d->objects.n; i++)
+        encode_id(&b, &d->objects.v[i]);
+    encode_int(&b, 4, d->tiers.n);
+    for (int i = 0; i < d->tiers.n; i++) {
+        bytes_add(&b, d->tiers.v[i].topic.b, sizeof(d->tiers.v[i].topic.b));
+        encode_int(&b, 4, d->tiers.v[i].index);
+        encode_int(&b, 8, d->tiers.v[i].end);
+    }
+    encode_slice(&b, d->why);
+    const enum err err = document_check(c, FORMAT_VERSION, bytes_slice(&b), decode_damage,
+                                        &(struct read_damage){.cluster = cluster})
+                             ?: sealed_write(c, DAMAGE_NAME, 0, bytes_slice(&b));
+    bytes_drop(&b);
+    return err;
+}
+
+enum err damage_remove(struct bucket_call *c)
+{
+    return bucket_remove(c, DAMAGE_NAME);
+}

@@ -42,7 +42,7 @@ static int count_portion(const struct restore *r, struct restored_topic *const *
          bytes += topic_bytes(v[n++])) {
         for (int32_t i = 0; i < v[n]->wanted.num_partitions; i++)
             runs += restore_estimate_runs(r, &v[n]->partitions[i]);
-        if (n > 0 && runs > SLICE_RUNS)
+        if (n > 0 && runs > r->o.slice_runs)
             break;
     }
     return n;

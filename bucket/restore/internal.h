@@ -250,7 +250,6 @@ bool restore_audit_point(struct restore *r, struct point_losses *out);
 bool restore_check_space(struct restore *r);
 /* runs.c */
 typedef bool (*slice_fn)(struct restore *r, void *arg);
-enum { SLICE_RUNS = 1 << 19 }; /* that are in memory at a time, unless one partition has more */
 int64_t restore_estimate_runs(const struct restore *r, const struct restored_partition *p);
 /* Calls `each` for a few of the partitions at a time, which are then in r->partitions, with all runs that can be read. */
 bool restore_read_slices(struct restore *r, struct partition_list all, slice_fn each, void *arg);

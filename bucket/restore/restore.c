@@ -6,6 +6,8 @@
 #include "proto/schema/RestoreMetadata.h"
 #include "proto/schema/RestoreRecords.h"
 
+enum { SLICE_RUNS = 1 << 19 };
+
 struct restore *restore_new(const struct restore_options *options)
 {
     struct heap *heap = io_heap(options->io);
@@ -19,6 +21,8 @@ struct restore *restore_new(const struct restore_options *options)
         .label = SLICE("")};
     if (!r->o.new_name)
         r->o.new_name = r->o.topic;
+    if (!r->o.slice_runs)
+        r->o.slice_runs = SLICE_RUNS;
     arena_init(&r->arena, heap, SIZE_MAX);
     arena_init(&r->scratch, heap, SIZE_MAX);
     arena_init(&r->lists, heap, SIZE_MAX);
@@ -291,7 +295,8 @@ static void note_failing_topics(struct restore *r)
     r->plan.failing_topics = failing.n;
     if (failing.n > 0 && taken_names == r->topics.n &&
         r->stage == RESTORE_NOT_BEGUN) /* it may be the wrong cluster */
-        restore_fail(r, E_TOPIC_ALREADY_EXISTS, "%s The cluster has all other topics of the point too.", failing.v[0]->failure);
+        restore_fail(r, E_TOPIC_ALREADY_EXISTS, "%s The cluster has all other topics of the point too.",
+                     failing.v[0]->failure);
     else if (failing.n > 0)
         restore_note(r, "The other topics are restored.%s", advise(r, &failing));
 }

@@ -59,6 +59,7 @@ struct restore_options {
     /* These two concern only a restore that hasn't begun. */
     bool refuses_partial;
     bool avoids_losses; /* in place of a point that lacks objects, the plan takes a recent one that doesn't */
+    int slice_runs; /* how many runs it holds in memory at a time, unless one partition has more; 0: half a million */
     int64_t patience_ms; /* it gives up when the cluster has allowed no progress for so long */
 };
 

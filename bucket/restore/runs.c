@@ -91,7 +91,7 @@ bool restore_read_slices(struct restore *r, struct partition_list all, slice_fn 
             if (has_failed(all.v[at]->topic))
                 continue;
             runs += restore_estimate_runs(r, all.v[at]);
-            if (runs > SLICE_RUNS && r->partitions.n > 0)
+            if (runs > r->o.slice_runs && r->partitions.n > 0)
                 break;
             *vector_add(&r->lists, &r->partitions) = all.v[at];
         }

@@ -169,8 +169,8 @@ static const char *find_lost_object(struct restore *r, const struct audit *audit
         const struct point_partition *p = point_find_partition(&r->point, topic->id, i);
         const struct partition_losses *losses = p ? &audit->partitions[p - r->point.partitions.v] : NULL;
         const struct lost_offsets *lost = !p                               ? NULL
-                                        : range_is_lost(&losses->tiered) ? &losses->tiered
-                                                                         : &losses->runs;
+                                          : range_is_lost(&losses->tiered) ? &losses->tiered
+                                                                           : &losses->runs;
 
         if (!lost || !range_is_lost(lost))
             continue;

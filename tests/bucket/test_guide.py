@@ -13,12 +13,12 @@ def test_the_commands_of_the_guide_work(start_cluster, bucket):
     """Only flags that name the node and its settings are added."""
     left = {heading: found for heading, lines in documents.sections(GUIDE).items() if (found := documents.prompted(lines))}
 
-    def follow(heading, cluster):
+    def follow(heading, cluster, *more):
         node = cluster.node(1)
         flags = {"backup": ["--config", node.config], "bucket": ["--config", node.config, "-C", node.controller_address]}
         for _, command in left.pop(heading):
             words = shlex.split(command)[1:]
-            weir(*words, *flags.get(words[0], ["-b", node.bootstrap]))
+            weir(*words, *flags.get(words[0], ["-b", node.bootstrap]), *more)
         assert cluster.weir("consume", "--topic", "orders", "--from-beginning", "--max-messages", 1).stdout == "first\n"
 
     def wait_for_new_points():
@@ -28,13 +28,15 @@ def test_the_commands_of_the_guide_work(start_cluster, bucket):
         until("there are two more points", lambda: count() >= before + 2)
 
     old = start_cluster("backup.interval.ms=200", nodes=1)
-    clients.create_topic(old, "orders")
+    for topic in ("orders", "logs-web"):
+        clients.create_topic(old, topic)
     old.weir("produce", "--topic", "orders", input="first\n")
     for heading in ("Backup", "Restore a topic"):
         wait_for_new_points()
         follow(heading, old)
     wait_for_new_points()
     old.stop()
+    follow("Urgent topics, and several machines", start_cluster(nodes=1, bucket=None), "--bucket", bucket.url)
     new = start_cluster(nodes=1)
     for heading in ("Restore a cluster", "Tiered storage", "After a recovery of the metadata"):
         follow(heading, new)

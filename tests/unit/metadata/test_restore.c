@@ -36,3 +36,74 @@ TEST(restore, topics_may_use_the_reserved_memory)
     CHECK(fill(&w, true) > 0);
     ctl_world_stop(&w);
 }
+
+static struct RestoreMetadataResponse send_record(struct ctl_world *w, enum restore_stage stage,
+                                                  struct meta_record record)
+{
+    struct bytes encoded = {.heap = w->arena.heap};
+    struct RestoreMetadataResponse out = {0};
+
+    record_encode(&record, &encoded);
+    struct RestoreMetadataRequest_Record entry = {bytes_slice(&encoded)};
+    const struct RestoreMetadataRequest in = {
+        .point = SLICE("p"), .stage = (int8_t)stage, .records = {&entry, 1}};
+    ctl_world_call(w, decide_restore, &in, &out, 1);
+    bytes_drop(&encoded);
+    return out;
+}
+
+/* Kafka stores quotas for the names of hosts, which AlterClientQuotas refuses. */
+static struct meta_record quota_of_host(const char *host, double value)
+{
+    return (struct meta_record){.type = RECORD_QUOTA,
+                                .quota = {.of[QUOTA_IP] = {QUOTA_NAMED, SLICE(host)},
+                                          .name = SLICE("connection_creation_rate"),
+                                          .value = value}};
+}
+
+static double stored_quota(const struct ctl_world *w, const char *host)
+{
+    const struct record_quota wanted = quota_of_host(host, 0).quota;
+    const struct image_quota *q = image_quota(ctl_image(w->c), wanted.of, wanted.name);
+
+    return q ? q->quota.value : 0;
+}
+
+/* But it replaces nothing that the cluster has, and a late request adds nothing. */
+TEST(restore, a_stored_record_is_loaded)
+{
+    struct ctl_world w;
+
+    ctl_world_start(&w);
+    CHECK(!send_record(&w, RESTORE_OPENING, quota_of_host("a.example", 5)).error_code);
+    CHECK(!send_record(&w, RESTORE_OPENING, quota_of_host("a.example", 6)).error_code);
+    CHECK(!send_record(&w, RESTORE_SECURING, quota_of_host("b.example", 7)).error_code);
+    CHECK(stored_quota(&w, "a.example") == 5 && stored_quota(&w, "b.example") == 0);
+    ctl_world_stop(&w);
+}
+
+TEST(restore, no_other_record_gets_into_the_metadata)
+{
+    const struct meta_record refused[] = {
+        {.type = RECORD_FEATURE, .feature = {SLICE(FEATURE_METADATA), 1}},
+        {.type = RECORD_CONFIG,
+         .config = {.resource_type = CONFIG_BROKER,
+                    .resource_name = SLICE(""),
+                    .name = SLICE("a"),
+                    .value = SLICE("b")}},
+        {.type = RECORD_ACL, .acl = {.resource_name = SLICE(""), .principal = SLICE(""), .host = SLICE("")}},
+        {.type = RECORD_SCRAM,
+         .scram = {.name = SLICE("u"),
+                   .mechanism = SCRAM_SHA_256,
+                   .iterations = 1,
+                   .salt = SLICE(""),
+                   .stored_key = SLICE("short"),
+                   .server_key = SLICE("short")}},
+        quota_of_host("a.example", 0)};
+    struct ctl_world w;
+
+    ctl_world_start(&w);
+    for (size_t i = 0; i < sizeof(refused) / sizeof(*refused); i++)
+        CHECK(send_record(&w, RESTORE_OPENING, refused[i]).error_code == err_wire(E_INVALID_REQUEST));
+    ctl_world_stop(&w);
+}

@@ -1,0 +1,184 @@
+"""`weir restore` takes each topic by itself: their order, their failures, and several commands at once."""
+import json
+import re
+import subprocess
+
+import pytest
+from confluent_kafka import TopicPartition
+
+from bucket.buckets import await_point
+from bucket.test_restore import ACLS, ALONE, QUICK, burn_down, commit, committed, numbers, objects_of, write
+from harness import clients
+from harness.cleanup import at_end
+from harness.disks import Tmpfs
+from harness.node import WEIR, Node
+from harness.wait import LIMIT
+from schemas.connections import Client as Registry
+from tools.support import on_terminal
+
+
+def fill(cluster, *topics):
+    for topic in topics:
+        clients.create_topic(cluster, topic)
+        write(cluster, topic, range(3))
+
+
+def closed_topics(cluster):
+    return set(re.findall(r"topic (\S+) are:\n(?: .*\n)*? +restore.point=", cluster.weir("configs --describe --entity-type topics").stdout))
+
+
+def opened_topics(output):
+    return re.findall(r"(?m)^(\S+) is open", output)
+
+
+def test_topics_open_one_by_one_and_quotas_come_last(start_cluster, bucket):
+    """Schemas, offsets and ACLs are there when the first topic opens. A repeated command undoes nothing that has happened since.
+    A topic that is given up no longer keeps the restore from ending."""
+    old, new = (start_cluster(*QUICK, *ALONE, *ACLS, nodes=1, registry=True) for _ in range(2))
+    fill(old, "plain", "urgent", "logs-1", "logs-2")
+    Registry(old.nodes[0].registry).register("s")
+    commit(old, "g", "urgent", 1)
+    old.weir("acls --add --allow-principal User:ann --operation Read --topic urgent")
+    old.weir("configs --alter --user ann --add-config producer_byte_rate=9e9")
+    await_point(bucket, old)
+    burn_down(old)
+
+    assert "--first urgnet" in new.weir("restore --yes --first urgnet", code=1).stderr
+    output = new.weir("restore --yes --first urgent --exclude logs-.*").stdout
+    assert opened_topics(output) == ["_schemas", "urgent", "plain"] and "still closed: logs-1, logs-2" in output
+    assert closed_topics(new) == {"logs-1", "logs-2"}
+    assert committed(new, "g", "urgent") == 1 and "ann" in new.weir("acls --list").stdout
+
+    write(new, "urgent", [3])
+    commit(new, "g", "urgent", 4)
+    new.weir("acls --remove --force --allow-principal User:ann --operation Read --topic urgent")
+    assert opened_topics(new.weir("restore --yes --include logs-1").stdout) == ["logs-1"]
+    assert "producer_byte_rate" not in new.weir("configs --describe --user ann").stdout
+    new.weir("topics --delete --topic logs-2")
+    assert "The restore is finished" in new.weir("restore --yes").stdout
+    assert "producer_byte_rate" in new.weir("configs --describe --user ann").stdout
+    assert (numbers(new, "urgent"), committed(new, "g", "urgent"), numbers(new, "logs-1")) == ([0, 1, 2, 3], 4, [0, 1, 2])
+    assert "ann" not in new.weir("acls --list").stdout
+
+
+def test_a_command_takes_the_point_of_one_that_has_begun_first(start_cluster, bucket):
+    """The first command has planned with an older point, and waits for its operator. It shows its new plan, and ends the restore."""
+    def run_other_command():
+        if not others:
+            write(old, "a", [3])
+            await_point(bucket, old)
+            others.append(new.weir("restore --yes --include b").stdout)
+
+    old, new, others = start_cluster(*QUICK, *ALONE, nodes=1), start_cluster(*QUICK, *ALONE, nodes=1), []
+    fill(old, "a", "b")
+    await_point(bucket, old)
+    shown = on_terminal(new, "restore --include a", before_agreeing=run_other_command)
+    first, second = re.findall(r"Point (\d+) of", shown)
+    assert first != second and f"Point {second} of" in others[0] and "The restore is finished" in shown
+    assert (numbers(new, "a"), numbers(new, "b")) == ([0, 1, 2, 3], [0, 1, 2])
+
+
+def test_commands_may_start_at_the_same_moment(start_cluster, bucket):
+    """They all replace the empty registry and create the topics."""
+    old = start_cluster(*QUICK, *ALONE, nodes=1, registry=True)
+    new = start_cluster(*QUICK, *ALONE, nodes=1, registry=True)
+    fill(old, *"abc")
+    Registry(old.nodes[0].registry).register("s")
+    await_point(bucket, old)
+    new.weir("schemas list")
+    commands = [subprocess.Popen([WEIR, "restore", "--yes", "--include", topic, "-b", new.bootstrap], stdout=subprocess.PIPE, text=True)
+                for topic in "abc"]
+    for command in commands:
+        at_end(command.kill)
+    outputs = [command.communicate(timeout=LIMIT)[0] for command in commands]
+    assert [command.returncode for command in commands] == [0, 0, 0]
+    assert any("The restore is finished" in output for output in outputs)
+    assert [numbers(new, topic) for topic in "abc"] == [[0, 1, 2]] * 3
+    assert Registry(new.nodes[0].registry).get("/subjects")[1] == ["s"]
+
+
+def test_a_topic_that_fails_stops_no_other(start_cluster, bucket):
+    """One lacks an object, one has a damaged byte in the pack that it shares with the intact topic, and one's name is taken."""
+    old, new = start_cluster(*QUICK, *ALONE, "backup.interval.ms=0", nodes=1), start_cluster(*QUICK, *ALONE, nodes=1)
+    fill(old, "intact", "taken", "damaged", "lost")
+    write(old, "damaged", ["needle"])
+    commit(old, "g", "taken", 2)
+    old.weir("configs --alter --entity-type brokers --entity-default --add-config backup.interval.ms=200")
+    await_point(bucket, old)
+    shared = objects_of(bucket, old, "packs")
+    write(old, "lost", [3])
+    await_point(bucket, old)
+    burn_down(old)
+    for pack in objects_of(bucket, old, "packs") - shared:
+        pack.unlink()
+    for pack in shared:
+        pack.write_bytes(pack.read_bytes().replace(b"needle", b"noodle"))
+    clients.create_topic(new, "taken")
+
+    assert "newest point that has all its objects" in new.weir("restore --dry-run --exclude taken").stdout
+    assert "all its objects" not in new.weir("restore --dry-run --exclude taken lost").stdout
+    plan = new.weir("restore --dry-run --point 0s", code=1).stdout
+    assert re.findall(r"The topic (\S+) will fail", plan) == ["lost", "taken"]
+    result = new.weir("restore --yes --point 0s", code=1)
+    assert re.findall(r"(?m)^ +(\S+): ", result.stderr) == ["damaged", "lost", "taken"] and "--skip-damaged" in result.stderr
+    assert numbers(new, "intact") == [0, 1, 2] and closed_topics(new) == {"damaged", "lost"}
+    assert committed(new, "g", "taken") < 0
+
+    result = new.weir("restore --yes --skip-damaged --json", code=1)
+    assert re.findall(r"(?m)^ +(\S+): ", result.stderr) == ["taken"]
+    assert json.loads(result.stdout.splitlines()[-1])["closedTopics"] == 0 and numbers(new, "lost") == [0, 1, 2]
+
+
+def test_what_was_stored_is_loaded(start_cluster, bucket):
+    """The new cluster would refuse a request for these settings, and for this batch. A group is beyond the end of its topic."""
+    old = start_cluster(*QUICK, *ALONE, "message.max.bytes=100000", nodes=1)
+    new = start_cluster(*QUICK, *ALONE, "message.max.bytes=1000", "group.consumer.max.session.timeout.ms=50000", nodes=1)
+    old.weir("features upgrade --feature weir.version=2 --yes")
+    clients.create_topic(old, "t", config={"remote.storage.enable": "true", "local.retention.ms": "259200000"})
+    write(old, "t", ["1".ljust(5000)])
+    old.weir("configs --alter --group g --add-config consumer.session.timeout.ms=60000")
+    consumer = clients.consumer(old, {"group.id": "g"})
+    consumer.commit(offsets=[TopicPartition("t", 0, 7)], asynchronous=False)
+    consumer.close()
+    old.weir("configs --alter --entity-type brokers --entity-default --add-config log.retention.ms=172800000")
+    await_point(bucket, old)
+    new.weir("restore --yes")
+    assert (numbers(new, "t"), committed(new, "g", "t")) == ([1], 1)
+    assert "local.retention.ms=259200000" in new.weir("configs --describe --topic t").stdout
+    assert "=60000" in new.weir("configs --describe --group g").stdout
+
+
+@pytest.mark.needs("openssl")
+def test_the_user_who_restores_keeps_the_rights_to_finish(tmp_path, start_cluster, bucket):
+    """That user is no super user, and lacks ClusterAction. The old cluster has denied the user everything."""
+    old = start_cluster(*QUICK, *ALONE, *ACLS, nodes=1)
+    fill(old, "t")
+    commit(old, "g", "t", 1)
+    old.weir("acls --add --deny-principal User:bob --operation All --cluster --topic * --group *")
+    old.weir("configs --alter --user ann --add-config producer_byte_rate=9e9")
+    await_point(bucket, old)
+    new = Node(tmp_path / "new", [*bucket.settings, *QUICK], ["--secure"]).start()
+    at_end(new.stop)
+    admin, bob = new.data / "client.properties", tmp_path / "bob.properties"
+    bob.write_text(re.sub(r'username=".*" password=".*"', 'username="bob" password="b"', admin.read_text()))
+    for command in ("configs --alter --user bob --add-config SCRAM-SHA-512=[password=b]",
+                    "acls --add --allow-principal User:bob --operation Alter --operation AlterConfigs --operation DescribeConfigs --cluster",
+                    "acls --add --allow-principal User:bob --operation Read --topic * --group *"):
+        new.weir(command, "--command-config", admin)
+    assert "might lock out" in new.weir("restore --yes --exclude t", "--command-config", bob).stdout
+    assert "t is open.\nRestoring quotas\nThe restore is finished" in new.weir("restore --yes", "--command-config", bob).stdout
+
+
+@pytest.mark.root
+def test_the_plan_refuses_records_that_cannot_fit(tmp_path, start_cluster, bucket):
+    """Nothing is created then. The other topics fit."""
+    old = start_cluster(*QUICK, *ALONE, nodes=1)
+    fill(old, "small", "large")
+    write(old, "large", ["0" * 500000] * 26)
+    await_point(bucket, old)
+    with Tmpfs(tmp_path / "disk", 12) as disk:
+        new = Node(tmp_path / "new", [*bucket.settings, *QUICK, *ALONE, f"log.dirs={disk.path}/data", f"metadata.log.dir={tmp_path}/metadata"]).start()
+        at_end(new.stop)
+        assert "The replicas need 13 MB" in new.weir("restore --yes", code=1).stderr
+        assert not clients.topics(new)
+        assert opened_topics(new.weir("restore --yes --exclude large").stdout) == ["small"]

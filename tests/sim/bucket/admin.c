@@ -8,7 +8,7 @@
 #include "proto/schema/UpdateFeatures.h"
 #include "tests/sim/tally.h"
 
-enum { REPLICAS = 3, RESOURCE_TOPIC = 2, TIERING_LEVEL = 2 };
+enum { REPLICAS = 3, OPERATION_SET = 0, OPERATION_DELETE = 1, TIERING_LEVEL = 2 };
 
 void client_allow_tiering(struct bucket_client *c)
 {
@@ -29,8 +29,9 @@ static void create_topic(struct bucket_client *c, int topic)
 {
     struct bucket_history *h = c->history;
     struct arena *a = &h->arena;
-    const char *settings = topic == RISKY ? "min.insync.replicas=1,unclean.leader.election.enable=true"
-                                          : "min.insync.replicas=2";
+    const char *settings = topic == RISKY  ? "min.insync.replicas=1,unclean.leader.election.enable=true"
+                           : topic == LONE ? "min.insync.replicas=1"
+                                           : "min.insync.replicas=2";
     const int local_bytes = c->all->local_bytes;
 
     if (topic == KEYED || (topic == COPIED && h->compacts_copies))
@@ -44,7 +45,10 @@ static void create_topic(struct bucket_client *c, int topic)
     if (topic < TOPICS)
         settings = arena_printf(a, "%s,internal.segment.bytes=%d", settings, 400 + client_below(c, 1500));
     caller_create_topic(&c->caller, history_topic_name(topic), history_partitions(topic),
-                        topic == RISKY ? 2 : REPLICAS, settings);
+                        topic == RISKY  ? 2
+                        : topic == LONE ? 1
+                                        : REPLICAS,
+                        settings);
     while (!h->current[topic][0])
         client_sleep(c, 50);
     history_tell(h, h->current[topic][0]->name, "created with %s", settings);
@@ -86,6 +90,31 @@ static void delete_records(struct bucket_client *c, struct known_log *log)
     tally_add(TALLY_bucket_deletions_of_tiered_records, offset < log->tier_end);
 }
 
+bool client_alter_topic(struct bucket_client *c, int topic, const struct config_entry *entries, int n)
+{
+    struct IncrementalAlterConfigsRequest *in = caller_in(&c->caller, API_IncrementalAlterConfigs);
+    struct arena *a = &c->caller.ask.arena;
+    const char *text = "";
+
+    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    in->resources.v[0].resource_type = CONFIG_TOPIC;
+    in->resources.v[0].resource_name = SLICE(history_topic_name(topic));
+    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterableConfig, in->resources.v[0].configs, n);
+    for (int i = 0; i < n; i++) {
+        const struct config_entry e = entries[i];
+
+        in->resources.v[0].configs.v[i].name = e.name;
+        in->resources.v[0].configs.v[i].config_operation = e.value.p ? OPERATION_SET : OPERATION_DELETE;
+        in->resources.v[0].configs.v[i].value = e.value;
+        text = arena_printf(a, "%s %.*s=%.*s", text, (int)e.name.len, e.name.p, (int)e.value.len,
+                            e.value.p ?: (const uint8_t *)"");
+    }
+    history_tell(c->history, "", "SETTING of %s:%s", history_topic_name(topic), text);
+    const struct IncrementalAlterConfigsResponse *out = client_ask_any(c, 1, in);
+
+    return out && !(c->last_error = out->responses.v[0].error_code);
+}
+
 /* Kafka's three states: on, read-only, and off with the tiered records deleted. */
 static void switch_tiering(struct bucket_client *c, const struct known_log *log)
 {
@@ -97,20 +126,11 @@ static void switch_tiering(struct bucket_client *c, const struct known_log *log)
                                                 {"true", "true", "false", "-2", "-2"},
                                                 {"false", "false", "true", "-2", "-2"}};
     const char *const *values = states[client_below(c, 2) ? 0 : 1 + client_below(c, 2)];
-    struct IncrementalAlterConfigsRequest *in = caller_in(&c->caller, API_IncrementalAlterConfigs);
+    struct config_entry entries[NAMES];
 
-    PROTO_ARRAY_NEW(&c->caller.ask.arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources,
-                    1);
-    in->resources.v[0].resource_type = RESOURCE_TOPIC;
-    in->resources.v[0].resource_name = SLICE(history_topic_name(log->topic));
-    PROTO_ARRAY_NEW(&c->caller.ask.arena, IncrementalAlterConfigsRequest_AlterableConfig,
-                    in->resources.v[0].configs, NAMES);
-    for (int i = 0; i < NAMES; i++) {
-        in->resources.v[0].configs.v[i].name = SLICE(names[i]);
-        in->resources.v[0].configs.v[i].value = SLICE(values[i]);
-    }
-    history_tell(c->history, log->name, "%s=%s, %s=%s", names[0], values[0], names[1], values[1]);
-    (void)client_ask_any(c, 1, in);
+    for (int i = 0; i < NAMES; i++)
+        entries[i] = (struct config_entry){SLICE(names[i]), SLICE(values[i])};
+    (void)client_alter_topic(c, log->topic, entries, NAMES);
 }
 
 static void move_replicas(struct bucket_client *c, const struct known_log *log)
@@ -158,6 +178,9 @@ static void set_up(struct bucket_client *c)
         if (topic >= TOPICS)
             bucket_client_start(all, (*log)->name, client_write_batches, log);
     }
+    for (int i = 0; all->draws_settings && i < 3 * ALL_TOPICS; i++)
+        if (all->topics & TOPIC_BIT(i % ALL_TOPICS))
+            client_draw_setting(c, i % ALL_TOPICS);
     if (all->topics & TOPIC_BIT(MADE)) {
         (void)caller_coordinator(&c->caller, 1, "first"); /* creates the internal topic */
         bucket_client_start(all, "first", client_write_transactions, NULL);
@@ -182,7 +205,9 @@ void client_administer(struct bucket_client *c)
 
         if (log && log->uploads.n > 0 && client_below(c, 4) == 0)
             repeat_upload(c, log);
-        if (!log || topic == RISKY)
+        if (log && c->all->draws_settings)
+            client_draw_setting(c, topic);
+        if (!log || topic == RISKY || topic == LONE)
             continue;
         if (c->all->moves_replicas && client_below(c, 3) == 0)
             move_replicas(c, log);

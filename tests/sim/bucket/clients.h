@@ -1,5 +1,6 @@
 /* The clients of the scenario `bucket`, as sequential code (clients/caller.h). They tell history.h what they do and see. */
 #pragma once
+#include "config/config.h"
 #include "history.h"
 
 enum { CLIENTS_NODE = 20, CLIENT_TIMEOUT_MS = 2000, BATCH_MAX = 4 /* records */ };
@@ -11,7 +12,7 @@ struct bucket_clients {
     int nodes;
     /* What the seed has drawn. */
     uint32_t topics;
-    bool tiers, moves_replicas;
+    bool tiers, moves_replicas, draws_settings;
     int pause_ms, local_bytes, large_batches;
     int64_t expired_until_ns; /* until then, TRIMMED gets records that retention deletes */
 
@@ -75,3 +76,15 @@ void client_read_whole(struct bucket_client *c, struct known_log *log, struct cu
 void client_administer(struct bucket_client *c);
 void client_allow_tiering(struct bucket_client *c);
 void client_delete_topic(struct bucket_client *c, const struct known_log *log);
+/* Asks once, and returns true if the change is acknowledged. An entry without a value removes its setting. */
+bool client_alter_topic(struct bucket_client *c, int topic, const struct config_entry *entries, int n);
+
+/* ---- settings.c ---- */
+
+void client_draw_setting(struct bucket_client *c, int topic); /* one that lets the writers go on */
+void client_bar_writers(struct bucket_client *c);             /* draws the other settings, for all topics */
+void client_admit_writers(struct bucket_client *c, int topic);
+
+/* ---- status.c ---- */
+
+void client_watch_status(struct bucket_client *c); /* arg: its bucket_world */

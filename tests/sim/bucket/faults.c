@@ -25,6 +25,7 @@ void bucket_faults_draw(struct bucket_world *w)
     f->damage_ppm = draw_ppm(w, 200000);
     f->list_damage_ppm = draw_ppm(w, 50000);
     f->request_damage_ppm = draw_ppm(w, 50000);
+    f->delay_ppm = w->hardships & DELAYS_OBJECTS ? (uint32_t)below(w, 30000) : 0;
     f->page_max = below(w, 2) ? 0 : 20 + below(w, 100);
 }
 
@@ -96,6 +97,7 @@ static void heal(struct bucket_world *w)
 {
     history_tell(w->history, "", "FAULTS of nodes and links end");
     sim_heal(w->s);
+    s3_server_limit(w->server, -1);
     lasting_fault_end(w->s, &w->lasting);
     s3_server_outage(w->server, S3_ALL_NODES, S3_UP);
     for (int node = 1; node <= w->n; node++) {
@@ -129,6 +131,12 @@ static int choose_node(struct bucket_world *w)
 
 void bucket_faults_run_round(struct bucket_world *w)
 {
+    if (w->hardships & FILLS_UP && below(w, 2)) {
+        history_tell(w->history, "", "FAULT: the bucket fills up");
+        s3_server_limit(w->server, s3_server_bytes(w->server) + below(w, 6000) - 2000);
+        bucket_world_run(w, below(w, 2 * w->judge.grace_ms));
+        tally_add(TALLY_bucket_times_full, 1);
+    }
     do {
         const int node = choose_node(w);
         bool may_last = false;
@@ -186,9 +194,130 @@ void bucket_faults_let_cleaner_overtake(struct bucket_world *w)
     heal(w);
 }
 
+/* ---- a bad day ---- */
+
+static const char *key_of(struct bucket_world *w, const char *name)
+{
+    return arena_printf(&w->history->arena, WEIR_NODE_CLUSTER_ID "/%s", name);
+}
+
+/* Mostly one that a root needs. NULL: there is none of that kind. */
+static const char *draw_object(struct bucket_world *w, int kind)
+{
+    const struct stored_objects *all = &w->judge.objects;
+    const int odds_of_newer = 2 + below(w, 8);
+    const char *key = NULL;
+
+    for (int i = all->n; i-- > 0 && (!key || below(w, odds_of_newer));)
+        if (all->v[i]->kind == kind && all->v[i]->removed_ns == NEVER &&
+            (all->v[i]->needs || kind > STORED_SNAPSHOT || below(w, 4) == 0))
+            key = all->v[i]->key;
+    return key;
+}
+
+/* Nobody has read that object yet, and no root leads to it. */
+static const char *await_object(struct bucket_world *w)
+{
+    struct ambush a = {&w->judge.objects, w->judge.objects.n + 1 + below(w, 4)};
+
+    return sim_run(w->s, is_written, &a, 2 * NS_PER_S) ? a.objects->v[a.count - 1]->key : NULL;
+}
+
+static const char *draw_victim(struct bucket_world *w)
+{
+    switch (below(w, 8)) {
+    case 0:
+        return key_of(w, below(w, 2) ? "sweep/state" : "sweep/damage");
+    case 1:
+    case 2:
+    case 3:
+        return await_object(w);
+    case 4:
+        return draw_object(w, STORED_PACK);
+    default:
+        return draw_object(w, STORED_PACK + below(w, STORED_RECEIPT));
+    }
+}
+
+static void harm_one_object(struct bucket_world *w)
+{
+    const char *key = draw_victim(w);
+    const bool hides = w->hardships & DELAYS_OBJECTS && below(w, 2), archives = below(w, 3) == 0;
+    const int64_t until_ns = sim_now(w->s) + (hides ? below(w, 2 * w->judge.grace_ms) * NS_PER_MS : 0);
+
+    if (!key)
+        return;
+    history_tell(w->history, "", "FAULT: the bucket %s %s",
+                 hides      ? "hides"
+                 : archives ? "archives"
+                            : "loses",
+                 key);
+    if (hides)
+        s3_server_hide(w->server, key, until_ns);
+    else if (archives)
+        s3_server_archive(w->server, key, true);
+    else
+        s3_server_remove(w->server, key);
+    w->hidden_until_ns = MAX(w->hidden_until_ns, until_ns);
+    bucket_judge_note_harm(&w->judge, until_ns);
+}
+
+static void apply_lifecycle_rule(struct bucket_world *w)
+{
+    const char *prefix = key_of(w, below(w, 2) ? "" : "packs/");
+    const int age_ms = below(w, 1 + sim_now(w->s) / NS_PER_MS / 2);
+    const enum s3_rule rule = below(w, 2) ? S3_EXPIRE : S3_ARCHIVE;
+
+    history_tell(w->history, "", "FAULT: a rule %s all in %s after %d ms",
+                 rule == S3_EXPIRE ? "expires" : "archives", prefix, age_ms);
+    tally_add(TALLY_bucket_lifecycle_rules,
+              s3_server_apply_rule(w->server, rule, prefix, sim_now(w->s) - age_ms * NS_PER_MS) > 0);
+    bucket_judge_note_harm(&w->judge, sim_now(w->s));
+}
+
+void bucket_faults_harm_objects(struct bucket_world *w)
+{
+    if (below(w, 6) == 0)
+        apply_lifecycle_rule(w);
+    else
+        do
+            harm_one_object(w);
+        while (below(w, 2));
+    bucket_world_run(w, below(w, 2) ? 0 : below(w, w->judge.grace_ms));
+}
+
+/* The first broker writes the points. Half of these faults last until status must have noticed that it doesn't. */
+void bucket_faults_restart_without_bucket(struct bucket_world *w)
+{
+    const int node = below(w, 2) ? 1 : 1 + below(w, w->n);
+
+    take_down(w, node);
+    bucket_settings_forget_bucket(w, node);
+    heal(w);
+    bucket_world_run(w, below(w, 2) ? below(w, 5000) : 6 * (int)w->interval_ms + 8000);
+    take_down(w, node);
+    bucket_settings_recall_bucket(w, node);
+    heal(w);
+}
+
+void bucket_faults_take_machine_away(struct bucket_world *w)
+{
+    struct known_log *lone = w->history->current[LONE][0];
+
+    w->absent_node = lone && lone->leader > 0 && below(w, 4) ? lone->leader : 1 + below(w, w->n);
+    w->judge.view->absent = NODE_BIT(w->absent_node);
+    if (lone)
+        lone->is_abandoned = lone->leader == w->absent_node;
+    history_tell(w->history, "", "FAULT on node %d: it crashes, and stays away", w->absent_node);
+    weir_node_crash(w->nodes[w->absent_node], SIM_PROCESS);
+    tally_add(TALLY_bucket_machines_that_stay_away, 1);
+}
+
+/* ---- the end ---- */
+
 void bucket_faults_end(struct bucket_world *w)
 {
-    const int64_t late_ns = s3_server_calm(w->server);
+    const int64_t late_ns = MAX(s3_server_calm(w->server), w->hidden_until_ns);
 
     sim_calm(w->s);
     heal(w);

@@ -9,7 +9,8 @@ enum { ITEM_BYTES = 8 };
 
 const char *history_topic_name(int topic)
 {
-    static const char *const names[] = {[KEYED] = "keyed", "trimmed", "switched", "recreated", "risky"};
+    static const char *const names[] = {[KEYED] = "keyed", "trimmed", "switched",
+                                        "recreated",       "risky",   "lone"};
 
     return topic < TOPICS ? topic_names[topic] : names[topic];
 }
@@ -308,7 +309,8 @@ void history_check_cut(struct bucket_history *h, const struct cut *cut)
 
         if (!cut->logs[i].is_there)
             continue;
-        history_check_start(h, log, cut->logs[i].start, cut->name);
+        if (!cut->logs[i].is_stale || cut->logs[i].start < cut->logs[i].end)
+            history_check_start(h, log, cut->logs[i].start, cut->name);
         if (log->topic == KEYED && !cut->logs[i].is_stale)
             check_keys(h, cut, log);
         if (log->topic == MADE && cut->has_group && !cut->is_partial)

@@ -26,6 +26,7 @@ enum {
     SWITCHED,       /* its tiering is turned on and off */
     RECREATED,      /* deleted, and created again */
     RISKY,          /* has unclean elections */
+    LONE,           /* has one replica */
     ALL_TOPICS
 };
 enum { KEYS = 64, LOGS_MAX = 32 };
@@ -63,6 +64,7 @@ struct known_offset {
 struct past_upload {
     int32_t leader;
     struct AlterTierRequest_Change change;
+    int64_t committed_ns;
 };
 
 /* A partition of the original cluster. A topic that is created again has a new one. */
@@ -72,11 +74,14 @@ struct known_log {
     bool is_compacted;
     VECTOR(struct known_offset) offsets;
     int64_t deletable_below, deleted_below; /* as requested, and as acknowledged */
+    bool has_other_settings;                /* from settings.c, so it may keep its segments on the disks */
+    bool is_abandoned;                      /* its only replica stays away */
     /* From the committed metadata. */
     struct uuid id;
     int32_t leader, epoch;
     int64_t created_ns, elected_ns, deleted_ns;
-    int64_t tier_start, tier_end;
+    int64_t tier_start, tier_end, tier_removed_ns;
+    int64_t left_out_until_ns; /* by backup.enable=false; NEVER: it still is */
     VECTOR(struct past_upload) uploads;
 };
 
@@ -91,6 +96,7 @@ struct bucket_history {
     bool compacts_copies;
     int64_t retention_bytes; /* of TRIMMED; -1: none */
     bool is_settled;         /* RISKY loses no more records */
+    bool bars_writers;       /* topics may have settings by which they refuse any record */
     VECTOR(struct sent_record *) records;
     VECTOR(struct known_log *) logs;
     struct known_log *current[ALL_TOPICS][PARTS]; /* NULL: there has been none */

@@ -1,7 +1,10 @@
-/* The demands 1 to 5 of judge.h. */
+/* The demands 1 to 5, 8 and 9 of judge.h. */
 #include "judge.h"
+#include "base/text/text.h"
 #include "broker/control/controller/control_internal.h"
 #include "metadata/kinds/tiers.h"
+#include "proto/bigend.h"
+#include "proto/restore_codes.h"
 #include "tests/sim/tally.h"
 
 #define SECONDS(ns) ((double)(ns) / NS_PER_S)
@@ -17,7 +20,7 @@ static void count_needs(struct bucket_judge *j, const struct stored_root *root, 
     for (int i = 0; i < root->objects.n; i++) {
         struct stored_object *o = root->objects.v[i];
 
-        DEMAND(j->history, "points", o->removed_ns == NEVER,
+        DEMAND(j->history, "points", o->removed_ns == NEVER || o->harmed_ns,
                "%s needs %s, which was written at %.3f, last needed at %.3f, and removed at %.3f", root->name,
                o->key, SECONDS(o->written_ns), SECONDS(o->needed_ns), SECONDS(o->removed_ns));
         o->needs += change;
@@ -86,7 +89,8 @@ static void read_tier(struct bucket_judge *j, const struct image_tier *now)
                                                                       .old_catalog = old_ref,
                                                                       .catalog = t->ref,
                                                                       .start = t->start,
-                                                                      .end = t->end}};
+                                                                      .end = t->end},
+                                                                     now_ns(j)};
 }
 
 static void forget_tier(struct bucket_judge *j, int i)
@@ -102,6 +106,7 @@ static void forget_tier(struct bucket_judge *j, int i)
     tally_add(TALLY_bucket_tiers_turned_off, 1);
     log->deletable_below = MAX(log->deletable_below, log->tier_end);
     log->tier_start = log->tier_end = 0;
+    log->tier_removed_ns = now_ns(j);
 }
 
 static void read_partition(struct bucket_history *h, const struct image_topic *t, int topic, int index)
@@ -123,6 +128,26 @@ static void read_partition(struct bucket_history *h, const struct image_topic *t
     log->elected_ns = sim_now(h->s);
 }
 
+static void read_settings(struct bucket_judge *j, const struct image *image)
+{
+    struct image_configs all = image_configs_all(image);
+    bool is_restoring = false;
+
+    for (const struct image_config *c; (c = image_configs_next(&all));)
+        is_restoring |= slice_is(c->name, SETTING_RESTORE_POINT) && c->value.len > 0;
+    j->restoring_since_ns = is_restoring ? j->restoring_since_ns ?: now_ns(j) : 0;
+    for (int i = 0; j->view && i < j->history->logs.n; i++) {
+        struct known_log *log = j->history->logs.v[i];
+        const struct slice topic = SLICE(history_topic_name(log->topic));
+
+        if (log->deleted_ns == NEVER &&
+            slice_is(image_config(image, CONFIG_TOPIC, topic, "backup.enable"), "false"))
+            log->left_out_until_ns = NEVER;
+        else if (log->deleted_ns == NEVER)
+            log->left_out_until_ns = MIN(log->left_out_until_ns, now_ns(j));
+    }
+}
+
 static void read_image(struct bucket_judge *j, const struct image *image)
 {
     const struct image_topic *offsets = image_topic_by_name(image, SLICE("__consumer_offsets"));
@@ -135,6 +160,7 @@ static void read_image(struct bucket_judge *j, const struct image *image)
         for (int index = 0; index < history_partitions(topic); index++)
             read_partition(j->history, image_topic_by_name(image, SLICE(history_topic_name(topic))), topic,
                            index);
+    read_settings(j, image);
     for (int i = j->tiers.n; i-- > 0;)
         if (!image_tier(image, j->tiers.v[i].topic, j->tiers.v[i].index))
             forget_tier(j, i);
@@ -148,16 +174,17 @@ static void read_image(struct bucket_judge *j, const struct image *image)
     }
 }
 
-static void after_event(struct sim_watcher *w)
+const struct image *bucket_judge_find_image(const struct bucket_judge *j)
 {
-    struct bucket_judge *j = container_of(w, struct bucket_judge, watcher);
+    const struct image *newest = NULL;
 
     for (int node = 1; node <= MIN(j->n, VIEW_VOTERS); node++) {
         const struct control *c = sim_up(j->history->s, node) ? weir_node_control(j->nodes[node]) : NULL;
 
-        if (c && c->leads && ctl_image(c->ctl)->offset > j->offset)
-            read_image(j, ctl_image(c->ctl));
+        if (c && c->leads && ctl_image(c->ctl)->offset >= (newest ? newest->offset : j->offset))
+            newest = ctl_image(c->ctl);
     }
+    return newest;
 }
 
 /* ---- the bucket ---- */
@@ -205,6 +232,47 @@ static void count_unconfirmed_needs(struct bucket_judge *j, const struct stored_
     }
 }
 
+/* The point's objects may stay from now on, or go. */
+static void spare_if_harmed(struct bucket_judge *j, struct judged_point *p)
+{
+    bool is_harmed = p->object->harmed_ns;
+
+    for (int i = 0; i < p->root.objects.n; i++)
+        is_harmed |= p->root.objects.v[i]->harmed_ns && p->root.objects.v[i]->kind != STORED_PACK;
+    if (!is_harmed || !p->is_root)
+        return;
+    p->is_root = false;
+    count_needs(j, &p->root, -1);
+    for (int i = 0; i < p->root.objects.n; i++) {
+        p->root.objects.v[i]->is_cut_off = true;
+        p->root.objects.v[i]->unconfirmed_needs += s3_server_find(j->server, p->object->key) != NULL;
+    }
+}
+
+/* A sweep looks at the objects that points lead to. So the harm to an object counts from the first point with that object. */
+static void note_objects_of_point(struct bucket_judge *j, const struct judged_point *p)
+{
+    for (int i = 0; i < p->root.objects.n; i++) {
+        struct stored_object *o = p->root.objects.v[i];
+
+        if (o->harmed_ns && !o->is_in_a_point)
+            j->harmed_ns = MAX(j->harmed_ns, now_ns(j));
+        o->is_in_a_point = true;
+    }
+}
+
+static void check_kind_of_point(const struct bucket_judge *j, const struct judged_point *p)
+{
+    const bool is_during_restore = !j->view && j->restoring_since_ns && j->restoring_since_ns < p->began_ns;
+
+    DEMAND(j->history, "points", (p->root.lineage != 0) == j->has_inherited, "%s has the lineage %" PRId64,
+           p->root.name, p->root.lineage);
+    DEMAND(j->history, "points", p->root.is_partial || !is_during_restore,
+           "%s is complete, although the restore hasn't finished", p->root.name);
+    tally_add(TALLY_bucket_points_during_a_restore, is_during_restore);
+    tally_add(TALLY_bucket_points_of_a_new_lineage, j->has_inherited);
+}
+
 static void add_point(struct bucket_judge *j, const struct stored_object *o)
 {
     struct bucket_history *h = j->history;
@@ -212,11 +280,17 @@ static void add_point(struct bucket_judge *j, const struct stored_object *o)
     const int64_t began_ns = find_stamp_ns(j, o);
     const char *name = arena_printf(&h->arena, "the point of %.3f", SECONDS(began_ns));
 
-    *p = (struct judged_point){o, now_ns(j), stored_point_read(&j->objects, name, o), began_ns};
+    *p = (struct judged_point){o, now_ns(j), stored_point_read(&j->objects, name, o), began_ns,
+                               .is_root = true};
+    for (int i = 0; i < h->logs.n; i++)
+        p->left_out |= (uint32_t)(h->logs.v[i]->left_out_until_ns >= began_ns) << i;
     history_tell(h, "points", "node %d writes %s, %.31s%s", o->writer, name, strrchr(o->key, '/') + 1,
                  p->root.is_partial ? ", which is partial" : "");
     *vector_add(&h->arena, &p->root.objects) = o->receipt;
     count_needs(j, &p->root, 1);
+    check_kind_of_point(j, p);
+    note_objects_of_point(j, p);
+    spare_if_harmed(j, p);
 }
 
 /* By the points that were there at that time. */
@@ -263,50 +337,98 @@ static void on_put(struct bucket_judge *j, int node, struct stored_object *o, st
     }
     struct stored_object *point = o->kind == STORED_RECEIPT ? stored_point_of_receipt(&j->objects, o) : NULL;
 
-    if (point && point->removed_ns == NEVER) {
+    if (point && point->removed_ns == NEVER && !point->receipt) {
         point->receipt = o;
         count_unconfirmed_needs(j, point, -1);
         add_point(j, point);
     }
 }
 
+static void on_expiry(struct bucket_judge *j, int node, struct judged_point *p)
+{
+    struct bucket_history *h = j->history;
+    const bool has_receipt = !p->object->receipt->harmed_ns;
+
+    history_tell(h, "points", "node %d removes %s", node, p->root.name);
+    DEMAND(h, "points",
+           has_newer_point(j, p, j->has_wrong_clocks ? INT32_MIN : j->retention_ms, now_ns(j)) ||
+               !has_receipt,
+           "%s hasn't expired", p->root.name);
+    DEMAND(h, "points", !is_last_complete(j, p, now_ns(j)) || !has_receipt, "%s is the last complete one",
+           p->root.name);
+    if (p->is_root)
+        count_needs(j, &p->root, -1);
+    for (int i = 0; i < p->root.objects.n && !p->is_root; i++) {
+        p->root.objects.v[i]->unconfirmed_needs--;
+        p->root.objects.v[i]->spared_ns = now_ns(j);
+    }
+    p->is_root = false;
+    tally_add(TALLY_bucket_points_expired, 1);
+}
+
 static void on_removal(struct bucket_judge *j, int node, struct stored_object *o)
 {
     struct bucket_history *h = j->history;
 
-    if (o->kind == STORED_POINT && !o->receipt) {
+    if (o->is_inherited) {
+        DEMAND(h, "points", o->needs == 0, "node %d removes %s, which %s of the earlier cluster needs", node,
+               o->key, o->needed_by);
+    } else if (o->kind == STORED_POINT && !o->receipt) {
         count_unconfirmed_needs(j, o, -1);
     } else if (o->kind == STORED_POINT) {
-        const struct judged_point *p = find_point(j, o);
-
-        history_tell(h, "points", "node %d removes %s", node, p->root.name);
-        DEMAND(h, "points",
-               has_newer_point(j, p, j->has_wrong_clocks ? INT32_MIN : j->retention_ms, now_ns(j)),
-               "%s hasn't expired", p->root.name);
-        DEMAND(h, "points", !is_last_complete(j, p, now_ns(j)), "%s is the last complete one", p->root.name);
-        count_needs(j, &p->root, -1);
-        tally_add(TALLY_bucket_points_expired, 1);
+        on_expiry(j, node, find_point(j, o));
     } else if (o->kind != STORED_DRAFT) { /* it has no records, and nothing refers to it */
         DEMAND(h, "points", o->needs == 0, "node %d removes %s, which %s needs", node, o->key, o->needed_by);
-        DEMAND(h, "points", now_ns(j) - o->needed_ns >= j->grace_ms * NS_PER_MS,
+        DEMAND(h, "points", now_ns(j) - o->needed_ns >= j->grace_ms * NS_PER_MS || o->is_cut_off,
                "node %d removes %s within the grace period: %s needed it at %.3f", node, o->key,
                o->needed_by ?: "its writer", SECONDS(o->needed_ns));
         tally_add(o->needed_by ? TALLY_bucket_objects_removed : TALLY_bucket_orphans_removed, 1);
     }
     o->removed_ns = now_ns(j);
+    if (o->is_cut_off && o->unconfirmed_needs > 0) /* a late effect of that harm */
+        j->harmed_ns = MAX(j->harmed_ns, o->harmed_ns = now_ns(j));
+}
+
+/* A round of the sweeper reads the state. A sweep then lists the drafts and the whole folder, and writes that it has waited for 0 ms. */
+static void follow_sweeper(struct bucket_judge *j, int node, enum s3_action action, const char *name,
+                           struct slice content)
+{
+    enum {
+        WAITED_AT = 8 + 2 + 8 + 4
+    }; /* after the header, the document's version and codec, the state's version, and the cluster */
+    struct sweep_round *round = &j->rounds[node];
+    const bool is_state = strcmp(name, "/sweep/state") == 0;
+
+    if (action == S3_GET && is_state)
+        *round = (struct sweep_round){.began_ns = now_ns(j)};
+    round->has_listed_drafts |= action == S3_LIST && strcmp(name, "/drafts/") == 0;
+    round->has_listed_all |= action == S3_LIST && strcmp(name, "/") == 0 && round->has_listed_drafts;
+    if (action == S3_PUT && is_state && round->has_listed_all && get_be64(content.p + WAITED_AT) == 0) {
+        j->swept_ns = MAX(j->swept_ns, round->began_ns);
+        if (j->harmed_ns)
+            history_tell(j->history, "points", "node %d ends the sweep of %.3f", node,
+                         SECONDS(round->began_ns));
+    }
 }
 
 static void on_request(void *arg, int node, enum s3_action action, const char *key, struct slice content)
 {
     struct bucket_judge *j = arg;
     const char *folder = j->nodes[1]->cluster_id;
+    const bool is_change = action == S3_PUT || action == S3_REMOVE;
 
-    if (action != S3_PUT && action != S3_REMOVE)
+    if (strncmp(key, folder, strlen(folder)) != 0) {
+        DEMAND(j->history, "points", !is_change, "node %d changes %s, outside its folder", node, key);
         return;
-    DEMAND(j->history, "points", strncmp(key, folder, strlen(folder)) == 0,
-           "node %d changes %s, outside its folder", node, key);
+    }
+    if (node <= j->n)
+        follow_sweeper(j, node, action, key + strlen(folder), content);
     struct stored_object *o = stored_object_named(&j->objects, key);
 
+    if (o && action == S3_GET && bucket_judge_can_read(j, o))
+        o->readers |= NODE_BIT(node);
+    if (!is_change)
+        return;
     if (!o)
         DEMAND(j->history, "points", strstr(key, "/sweep/"), "node %d changes %s", node, key);
     else if (action == S3_PUT)
@@ -317,9 +439,11 @@ static void on_request(void *arg, int node, enum s3_action action, const char *k
 
 static bool is_garbage(const struct bucket_judge *j, const struct stored_object *o, int64_t since_ns)
 {
+    if (o->is_inherited || (o->harmed_ns && !s3_server_find(j->server, o->key)))
+        return false;
     if (o->kind != STORED_POINT)
         return o->needs + o->unconfirmed_needs == 0 && MAX(o->needed_ns, o->spared_ns) <= since_ns;
-    if (o->receipt)
+    if (o->receipt && !o->receipt->harmed_ns)
         return has_newer_point(j, find_point(j, o), j->retention_ms, since_ns) &&
                !is_last_complete(j, find_point(j, o), since_ns);
     for (int i = 0; i < j->points.n; i++)
@@ -336,7 +460,71 @@ const char *bucket_judge_find_garbage(const struct bucket_judge *j, int64_t sinc
     return NULL;
 }
 
+void bucket_judge_note_harm(struct bucket_judge *j, int64_t until_ns)
+{
+    j->harmed_ns = MAX(j->harmed_ns, until_ns);
+    for (int i = 0; i < j->objects.n; i++) {
+        struct stored_object *o = j->objects.v[i];
+
+        if (o->removed_ns != NEVER || o->harmed_ns || bucket_judge_can_read(j, o))
+            continue;
+        history_tell(j->history, "points", "HARM to %s, which %s needs", o->key,
+                     o->needs ? o->needed_by : "no root");
+        o->harmed_ns = now_ns(j);
+        if (o->kind == STORED_POINT && !o->receipt && !s3_server_find(j->server, o->key))
+            count_unconfirmed_needs(j, o, -1);
+        tally_add(TALLY_bucket_needed_objects_harmed, o->needs > 0);
+    }
+    for (int i = 0; i < j->points.n; i++)
+        spare_if_harmed(j, &j->points.v[i]);
+}
+
+void bucket_judge_inherit(struct bucket_judge *j, const struct bucket_judge *earlier,
+                          const struct folder_copy *folder)
+{
+    j->has_inherited = true;
+    for (int i = 0; i < folder->n; i++) {
+        struct stored_object *o = stored_object_named(&j->objects, folder->v[i].object->key);
+
+        o->content = folder->v[i].object->content;
+        o->removed_ns = NEVER;
+        o->is_inherited = true;
+    }
+    for (const struct judged_point *p = earlier->points.v; p < earlier->points.v + earlier->points.n; p++) {
+        struct stored_root root = {.name = p->root.name};
+        bool is_whole = s3_server_find(j->server, p->object->key);
+
+        *vector_add(&j->history->arena, &root.objects) = stored_object_named(&j->objects, p->object->key);
+        for (int i = 0; i < p->root.objects.n && is_whole; i++) {
+            is_whole = s3_server_find(j->server, p->root.objects.v[i]->key);
+            *vector_add(&j->history->arena, &root.objects) =
+                stored_object_named(&j->objects, p->root.objects.v[i]->key);
+        }
+        if (is_whole)
+            count_needs(j, &root, 1);
+    }
+}
+
 /* ---- the judge ---- */
+
+static void after_event(struct sim_watcher *w)
+{
+    struct bucket_judge *j = container_of(w, struct bucket_judge, watcher);
+    const struct image *image = bucket_judge_find_image(j);
+
+    if (image && image->offset > j->offset)
+        read_image(j, image);
+    if (s3_server_faults(j->server)->delay_ppm && j->deceit_ns != s3_server_last_deceit(j->server))
+        bucket_judge_note_harm(j, j->deceit_ns = s3_server_last_deceit(j->server));
+}
+
+static void before_change(struct sim_watcher *w, int node, const char *path, enum sim_change change)
+{
+    const struct bucket_judge *j = container_of(w, struct bucket_judge, watcher);
+
+    if (j->harmed_ns && j->view && (change == SIM_RENAMES || change == SIM_REMOVES))
+        bucket_judge_check_deletion(j, node, path);
+}
 
 /* What a node says is part of the story of each partition that it names. */
 static void on_log_line(struct sim_watcher *w, int node, struct slice line)
@@ -362,8 +550,10 @@ void bucket_judge_begin(struct bucket_judge *j)
 
     j->objects = (struct stored_objects){.history = j->history, .codecs = codec_cache_new(heap)};
     map_init(&j->objects.by_id, heap, 1);
-    j->watcher =
-        (struct sim_watcher){.after_event = after_event, .log_line = on_log_line, .after_fault = after_fault};
+    j->watcher = (struct sim_watcher){.after_event = after_event,
+                                      .before_change = before_change,
+                                      .log_line = on_log_line,
+                                      .after_fault = after_fault};
     sim_watch(j->history->s, &j->watcher);
     s3_server_watch(j->server, on_request, j);
 }

@@ -45,6 +45,7 @@ struct document {
     struct stored_root *root;
     struct slice rest;
     int version;
+    struct stored_object *catalog, *page; /* that it is, or that lead to it */
 };
 
 static struct slice take(struct document *d, int64_t len)
@@ -83,9 +84,14 @@ static struct slice follow(struct document *d)
     return slice_of(o->content.p + at, len);
 }
 
+static struct stored_object *last_followed(const struct document *d)
+{
+    return d->root->objects.v[d->root->objects.n - 1];
+}
+
 static struct document open_document(const struct document *from, struct slice bytes)
 {
-    struct document d = {from->all, from->root, .rest = bytes};
+    struct document d = {from->all, from->root, .rest = bytes, .catalog = from->catalog};
     struct bytes plain;
 
     d.version = take(&d, 1).p[0];
@@ -117,6 +123,9 @@ static void read_runs(struct document *d, struct stored_runs *out)
         run->batches.len = (size_t)take32(d);
         run->series = (uint64_t)take64(d);
         run->batches.p = follow(d).p - run->batches.len; /* they end where the index begins */
+        run->catalog = d->catalog;
+        run->page = d->page;
+        run->pack = last_followed(d);
     }
 }
 
@@ -125,6 +134,7 @@ static void read_pages(struct document *d, struct stored_runs *out)
     for (int64_t n = take32(d); n > 0; n--) {
         struct document page = open_document(d, follow(d));
 
+        page.page = last_followed(d);
         read_runs(&page, out);
         (void)take(d, 4 * 8 + 4);
     }
@@ -138,6 +148,7 @@ static void read_catalog(struct document *d, struct stored_runs *out)
         return;
     struct document catalog = open_document(d, bytes);
 
+    catalog.catalog = last_followed(d);
     (void)take(&catalog, 16 + 4 + 8 + 8);
     read_pages(&catalog, out);
     read_runs(&catalog, out);

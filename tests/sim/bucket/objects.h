@@ -6,7 +6,15 @@
 #include "base/containers/map.h"
 #include "history.h"
 
-enum { STORED_POINT = 5, STORED_DRAFT, STORED_RECEIPT }; /* kinds */
+enum {
+    STORED_PACK = 1,
+    STORED_PAGE,
+    STORED_CATALOG,
+    STORED_SNAPSHOT,
+    STORED_POINT,
+    STORED_DRAFT,
+    STORED_RECEIPT
+}; /* kinds */
 
 struct stored_object {
     const char *key;
@@ -16,11 +24,16 @@ struct stored_object {
     int writer;
     int64_t written_ns, removed_ns; /* NEVER: it is there */
     int needs;                      /* by how many references the roots lead to it */
-    int unconfirmed_needs;          /* likewise from points without a receipt */
+    int unconfirmed_needs;          /* likewise from points without a receipt, and from harmed ones */
     int64_t spared_ns;              /* when that number has last changed */
     struct stored_object *receipt;  /* of a point, once it has one */
     int64_t needed_ns;              /* last, or else when it was written */
     const char *needed_by;
+    int64_t harmed_ns;  /* when the bucket last lost, archived or hid it; 0: never */
+    uint32_t readers;   /* the nodes that have read it */
+    bool is_in_a_point; /* one has led to it */
+    bool is_cut_off;    /* a point has led to it through a harmed object */
+    bool is_inherited;  /* an earlier cluster with the same id has written it */
 };
 
 struct stored_objects {
@@ -37,6 +50,7 @@ struct stored_run {
     int64_t first, end;
     uint64_t series;
     struct slice batches;
+    struct stored_object *catalog, *page, *pack; /* the way to them; the first two may be NULL */
 };
 struct stored_runs {
     VECTOR(struct stored_run);

@@ -73,10 +73,42 @@ static void read_group_offsets(const struct stored_batches *batches, int64_t off
     }
 }
 
+/* Tiered records are in each point, whatever backup.enable says. */
+static void check_tier_is_named(struct bucket_history *h, const struct judged_point *p,
+                                const struct known_log *log, const struct stored_partition *in)
+{
+    int64_t tier_end = 0;
+
+    for (const struct past_upload *u = log->uploads.v; u < log->uploads.v + log->uploads.n; u++)
+        if (log->tier_removed_ns < u->committed_ns && u->committed_ns < p->began_ns)
+            tier_end = u->change.start < u->change.end ? u->change.end : 0;
+    if (tier_end == 0 || in->is_stale)
+        return;
+    DEMAND(h, log->name, in->end >= tier_end, "%s ends at %" PRId64 ", before what was tiered", p->root.name,
+           in->end);
+    history_check_start(h, log, MIN(in->start, tier_end), p->root.name);
+    tally_add(TALLY_bucket_tiers_in_points_without_backup, p->left_out >> log->number & 1);
+}
+
+struct cut judged_point_begin_cut(struct bucket_history *h, const struct judged_point *p, const char *name)
+{
+    struct cut cut = history_begin_cut(h, name, p->began_ns);
+
+    cut.is_partial = p->root.is_partial;
+    for (int i = 0; i < h->logs.n; i++) {
+        const struct stored_partition *in = find_partition(p, h->logs.v[i]->id, h->logs.v[i]->index);
+        const bool is_left_out = p->left_out >> i & 1;
+
+        cut.logs[i].is_stale = is_left_out || (in && in->is_stale);
+        cut.is_partial |= is_left_out && h->logs.v[i]->topic < TOPICS;
+    }
+    return cut;
+}
+
 void bucket_judge_check_point(struct bucket_judge *j, const struct judged_point *p)
 {
     struct bucket_history *h = j->history;
-    struct cut cut = history_begin_cut(h, p->root.name, p->began_ns);
+    struct cut cut = judged_point_begin_cut(h, p, p->root.name);
     const struct stored_partition *in;
     struct stored_batches batches;
     struct arena a;
@@ -96,15 +128,16 @@ void bucket_judge_check_point(struct bucket_judge *j, const struct judged_point 
         batches = read_batches(h, p, in, log->name, &a);
         for (int k = 0; k < batches.n; k++)
             history_read_batch(h, &r, &batches.v[k], find_visibility(&batches, k));
-        cut.logs[i] = (struct cut_log){true, in->start, in->end, in->is_stale};
+        cut.logs[i] = (struct cut_log){true, in->start, in->end, cut.logs[i].is_stale};
+        check_tier_is_named(h, p, log, in);
     }
     if ((in = find_partition(p, j->offsets_topic, 0))) {
         batches = read_batches(h, p, in, "__consumer_offsets-0", &a);
         read_group_offsets(&batches, cut.group_offsets);
     }
     cut.has_group = true;
-    cut.is_partial = p->root.is_partial;
     history_check_cut(h, &cut);
     arena_drop(&a);
     tally_add(TALLY_bucket_points, 1);
+    tally_add(TALLY_bucket_partial_points, p->root.is_partial);
 }

@@ -29,7 +29,7 @@ static enum visibility find_visibility(const struct FetchResponse_PartitionData 
 
 int64_t client_fetch(struct bucket_client *c, struct target to, struct reading *r, bool read_committed)
 {
-    const bool was_written = !r->cut && r->next < r->log->offsets.n;
+    const bool was_written = !r->cut && !r->is_restored && r->next < r->log->offsets.n;
     struct FetchRequest *in = caller_in(&c->caller, API_Fetch);
     struct batch_view v;
 
@@ -53,7 +53,8 @@ int64_t client_fetch(struct bucket_client *c, struct target to, struct reading *
         history_check_start(c->history, r->log, r->next + 1, "a leader that says OFFSET_OUT_OF_RANGE");
     if (c->last_error)
         return -1;
-    history_check_start(c->history, r->log, p->log_start_offset, r->source);
+    if (!r->is_restored) /* its start is compared with the point's */
+        history_check_start(c->history, r->log, p->log_start_offset, r->source);
     struct slice rest = bad_disks_trim_records(c->all->disks, to.node, c->caller.ask.asked, p->records);
 
     tally_add(TALLY_bucket_fetches_of_tiered_records, rest.len > 0 && r->next < r->log->tier_end);

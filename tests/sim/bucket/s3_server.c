@@ -22,7 +22,7 @@ struct s3_server {
     VECTOR(struct stored) objects; /* by rank */
     struct s3_faults faults;
     enum s3_outage outages[SIM_NODES_MAX];
-    int64_t late_until;
+    int64_t late_until, list_flipped_at;
     int64_t bytes, bytes_max;
     s3_hook hook;
     void *hook_arg;
@@ -283,7 +283,7 @@ static bool add_entry(const struct request *r, int index, struct bytes *body)
 
 static int serve_list(const struct request *r, struct bytes *body)
 {
-    const struct s3_server *server = r->server;
+    struct s3_server *server = r->server;
     const struct s3_faults *faults = &server->faults;
     struct sim *s = server->sim;
     uint64_t room = faults->page_max ? sim_below(s, (uint64_t)faults->page_max + 1) : PAGE_NAMES;
@@ -299,8 +299,10 @@ static int serve_list(const struct request *r, struct bytes *body)
                  next < server->objects.n ? "true" : "false");
     if (sim_chance(s, faults->damage_ppm))
         body->len = sim_below(s, body->len);
-    if (sim_chance(s, faults->list_damage_ppm))
+    if (sim_chance(s, faults->list_damage_ppm)) {
         flip_bit(s, bytes_slice(body));
+        server->list_flipped_at = sim_now(s);
+    }
     return 200;
 }
 
@@ -476,6 +478,11 @@ int64_t s3_server_calm(struct s3_server *server)
     server->faults = (struct s3_faults){0};
     s3_server_outage(server, S3_ALL_NODES, S3_UP);
     return server->late_until > sim_now(server->sim) ? server->late_until : sim_now(server->sim);
+}
+
+int64_t s3_server_last_deceit(const struct s3_server *server)
+{
+    return server->late_until > server->list_flipped_at ? server->late_until : server->list_flipped_at;
 }
 
 void s3_server_watch(struct s3_server *server, s3_hook hook, void *arg)

@@ -48,6 +48,9 @@ int64_t s3_server_bytes(const struct s3_server *server); /* of all objects */
 /* Ends all random faults and outages, and the limit. Returns the time by which the late requests have taken effect, and the delayed
  * objects have appeared. */
 int64_t s3_server_calm(struct s3_server *server);
+/* Returns when the server last deceived a client without an error, or when it will: by a list with a flipped bit, by a late request, or by a
+ * delayed object. */
+int64_t s3_server_last_deceit(const struct s3_server *server);
 
 struct s3_object {
     const char *key;

@@ -1,10 +1,10 @@
 /* A cluster tiers its records, or writes restore points, or both, while its nodes, its disks and its bucket fail. Then it must become
- * whole and tidy, and a random point is restored. history.h, judge.h and restores.c have the other demands. */
+ * whole and tidy, and a random point is restored. history.h, judge.h, status.c and restores.c have the other demands. */
 #include "tests/sim/tally.h"
 #include "world.h"
+#include <stdlib.h>
 
 enum { USES_BOTH, ONLY_TIERS, ONLY_BACKS_UP, USES }; /* the remainder of the seed */
-enum { LONG_RETENTION_MS = 3600000 };
 
 /* ---- what the scenario waits for ---- */
 
@@ -15,7 +15,54 @@ static const char *find_unbegun(struct bucket_world *w)
 
 static const char *find_flaw(struct bucket_world *w)
 {
-    return bad_disks_find_flaw(w->disks);
+    return w->absent_node ? NULL : bad_disks_find_flaw(w->disks);
+}
+
+static const char *find_unswept_harm(struct bucket_world *w)
+{
+    if (w->judge.swept_ns < bucket_judge_last_fault(&w->judge))
+        return "no sweep has ended";
+    return w->status.asked_ns < w->judge.swept_ns ? "status wasn't asked" : NULL;
+}
+
+/* Nothing is removed while an older point can't be read. That ends when the point expires, or when the operator does what status advises. */
+static void delete_unreadable_point(struct bucket_world *w)
+{
+    static const char advice[] = "weir backup delete --point ";
+    const char *command = strstr(w->status.warning, advice);
+
+    for (const struct judged_point *p = w->judge.points.v;
+         command && p < w->judge.points.v + w->judge.points.n; p++)
+        if (!p->is_root && s3_server_find(w->server, p->object->key) &&
+            atoi(strrchr(p->object->key, '/') + 1) == atoi(command + strlen(advice))) {
+            history_tell(w->history, "", "OPERATOR deletes %s", p->root.name);
+            s3_server_remove(w->server, p->object->key);
+            bucket_judge_note_harm(&w->judge, sim_now(w->s));
+            tally_add(TALLY_bucket_unreadable_points_deleted, 1);
+        }
+}
+
+/* The cluster must mend all by itself, except that the operator puts back the only copy of tiered records, from the bucket's versions. */
+static const char *find_doubt(struct bucket_world *w)
+{
+    for (const struct stored_object *o; (o = bucket_judge_find_gone_records(&w->judge));) {
+        history_tell(w->history, "", "OPERATOR puts %s back", o->key);
+        s3_server_put(w->server, o->key, o->content);
+        tally_add(TALLY_bucket_objects_put_back, 1);
+    }
+    if (bucket_world_find_abandoned(w))
+        return NULL;
+    if (w->status.warning && w->retention_ms == LONG_RETENTION_MS)
+        delete_unreadable_point(w);
+    if (w->status.warning)
+        return w->status.warning;
+    return w->backs_up && w->status.vouched_began_ns < w->calm_ns ? "status shows no new point" : NULL;
+}
+
+static void await_trust(struct bucket_world *w)
+{
+    w->calm_ns = sim_now(w->s);
+    bucket_world_await(w, find_doubt);
 }
 
 /* As in Kafka, the oldest segment goes if the others have local.retention.bytes. */
@@ -43,9 +90,10 @@ static const char *find_long_log(struct bucket_world *w)
          p++) {
         const struct known_log *log = history_find_log(w->history, p->topic_id, p->name.index);
 
-        for (int node = 1; node <= w->n && log && !log->is_compacted && log->topic != SWITCHED && !found;
+        for (int node = 1; node <= w->n && log && !log->is_compacted && log->topic != SWITCHED &&
+                           !log->has_other_settings && !log->is_abandoned && !found;
              node++)
-            if (p->state.replicas & NODE_BIT(node) &&
+            if (p->state.replicas & NODE_BIT(node) && node != w->absent_node &&
                 (p->state.leader <= 0 || has_surplus_segment(w, p, node, &a)))
                 found = arena_printf(&w->history->arena, "%s on node %d exceeds its local retention",
                                      log->name, node);
@@ -62,7 +110,7 @@ static void read_everything(struct bucket_client *c)
     for (int i = 0; i < h->logs.n; i++) {
         struct known_log *log = h->logs.v[i];
 
-        if (log->deleted_ns != NEVER)
+        if (log->deleted_ns != NEVER || log->is_abandoned)
             continue;
         client_read_whole(c, log, &cut, false);
         DEMAND(h, log->name, cut.logs[i].start >= log->deleted_below,
@@ -80,6 +128,11 @@ static void await_healing(struct bucket_world *w)
 {
     w->clients.must_end = true;
     bucket_faults_end(w);
+    if (w->judge.harmed_ns) {
+        bucket_world_await(w, find_unswept_harm);
+        await_trust(w);
+        tally_add(TALLY_bucket_recoveries_from_harm, 1);
+    }
     bucket_world_await_clients(w);
     bucket_world_await(w, find_flaw);
     if (w->judge.view
@@ -89,10 +142,20 @@ static void await_healing(struct bucket_world *w)
     }
     w->history->is_settled = true;
     bucket_world_await_sweep(w);
+    w->status.calm_ns = sim_now(w->s) + 2 * w->interval_ms * NS_PER_MS;
     if (w->clients.tiers)
         bucket_world_await(w, find_long_log);
     bucket_client_start(&w->clients, "auditor", read_everything, NULL);
     bucket_world_await_clients(w);
+    tally_add(TALLY_bucket_points_without_a_leader, w->backs_up && bucket_world_find_abandoned(w));
+    if (w->hardships & TOPICS_CHANGE && !w->absent_node && bucket_world_below(w, 2)) {
+        bucket_client_start(&w->clients, "administrator", client_bar_writers, NULL);
+        bucket_world_await_clients(w);
+        w->status.n_moments = 0;
+        w->calm_ns = sim_now(w->s);
+    }
+    bucket_world_await(w, find_doubt);
+    w->status.must_end = true;
 }
 
 /* ---- what a seed draws ---- */
@@ -129,6 +192,41 @@ static void draw_plan(struct bucket_world *w)
     w->history->retention_bytes = one_in(w, 2) ? -1 : 1000 + bucket_world_below(w, 3000);
 }
 
+static void draw_hardships(struct bucket_world *w)
+{
+    struct bucket_clients *c = &w->clients;
+
+    for (int i = 0; i < HARDSHIPS; i++)
+        w->hardships |= (unsigned)one_in(w, 1 << i == LOSES_OBJECTS ? 2 : 4) << i;
+    c->draws_settings = w->hardships & TOPICS_CHANGE;
+    if (!(w->hardships & MACHINE_LEAVES))
+        return;
+    /* A machine that is gone counts as the one with bad disks. */
+    w->damages = false;
+    c->topics = (c->topics & ~TOPIC_BIT(RISKY)) | (one_in(w, 4) ? 0 : TOPIC_BIT(LONE));
+    w->retention_ms = MIN(w->retention_ms, 6000);
+}
+
+static void run_faults(struct bucket_world *w)
+{
+    bucket_faults_draw(w);
+    bucket_world_run(w, bucket_world_below(w, 4000));
+    if (w->hardships & MACHINE_LEAVES)
+        bucket_faults_take_machine_away(w);
+    for (int rounds = 2 + bucket_world_below(w, 3); rounds > 0; rounds--) {
+        if (w->hardships & LOSES_OBJECTS && !one_in(w, 3))
+            bucket_faults_harm_objects(w);
+        if (w->clients.topics & TOPIC_BIT(RISKY) && rounds == 2)
+            bucket_faults_force_unclean_election(w);
+        else if (w->clients.topics & TOPIC_BIT(KEYED) && one_in(w, 8))
+            bucket_faults_let_cleaner_overtake(w);
+        else if (w->hardships & BROKERS_CHANGE && one_in(w, 4))
+            bucket_faults_restart_without_bucket(w);
+        else
+            bucket_faults_run_round(w);
+    }
+}
+
 void scenario_bucket(struct sim *s)
 {
     struct bucket_history history = {.s = s};
@@ -139,25 +237,23 @@ void scenario_bucket(struct sim *s)
     if (!one_in(&w, 4))
         sim_calm(s);
     draw_plan(&w);
+    if (one_in(&w, 2))
+        draw_hardships(&w);
     bucket_world_begin(&w);
     bucket_client_start(&w.clients, "administrator", client_administer, NULL);
     bucket_world_await(&w, find_unbegun);
     bucket_world_await(&w, find_flaw);
-    bucket_faults_draw(&w);
-    bucket_world_run(&w, bucket_world_below(&w, 4000));
-    for (int rounds = 2 + bucket_world_below(&w, 3); rounds > 0; rounds--)
-        if (w.clients.topics & TOPIC_BIT(RISKY) && rounds == 2)
-            bucket_faults_force_unclean_election(&w);
-        else if (w.clients.topics & TOPIC_BIT(KEYED) && one_in(&w, 8))
-            bucket_faults_let_cleaner_overtake(&w);
-        else
-            bucket_faults_run_round(&w);
+    bucket_client_start(&w.clients, "monitor", client_watch_status, &w);
+    w.status = (struct bucket_status){.calm_ns = NEVER, .doubted_ns = sim_now(s)};
+    run_faults(&w);
     await_healing(&w);
     for (int i = 0; i < w.judge.points.n; i++)
         bucket_judge_check_point(&w.judge, &w.judge.points.v[i]);
     if (w.backs_up && w.retention_ms == LONG_RETENTION_MS)
         bucket_restore_topic(&w);
     bucket_world_end(&w);
+    if (w.status.n_moments > 0)
+        bucket_restore_vouched_point(&w);
     if (w.backs_up && w.retention_ms != LONG_RETENTION_MS)
         bucket_restore_cluster(&w);
     tally_add(TALLY_bucket_virtual_seconds, (uint64_t)(sim_now(s) / NS_PER_S));

@@ -1,7 +1,12 @@
 /* Draws the settings of a cluster, starts it, and keeps it running. */
 #include "world.h"
 
-enum { STEP_MS = 100, PATIENCE_S = 90, SETS_MAX = 48 };
+enum {
+    STEP_MS = 100,
+    PATIENCE_S = 90,
+    WARNING_LASTS_S = 120 /* after the last failure to read tiered records */,
+    SETS_MAX = 48
+};
 
 int bucket_world_below(const struct bucket_world *w, int64_t n)
 {
@@ -29,7 +34,7 @@ static int draw_numbers(struct bucket_world *w, const char **sets)
         {"bucket.grace.ms", w->judge.grace_ms, w->judge.grace_ms},
         {"bucket.timeout.ms", 300, 1500},
         {"bucket.cache.bytes", 0, bucket_world_below(w, 2) ? 20000 : 4 << 20},
-        {"backup.interval.ms", w->backs_up ? 500 : 0, w->backs_up ? 2000 : 0},
+        {"backup.interval.ms", w->interval_ms, w->interval_ms},
         {"backup.retention.ms", w->retention_ms, w->retention_ms},
         {"remote.log.manager.task.interval.ms", 200, 1000},
         {"num.serving.threads", 1, 2},
@@ -83,10 +88,10 @@ static void make_nodes(struct bucket_world *w)
 
         node->begins = set_clock;
         node->begins_arg = w;
-        if (w->is_restored) {
+        if (w->has_new_id)
             node->cluster_id = "restored-cluster";
+        if (w->is_restored)
             weir_node_new_disk(node);
-        }
     }
 }
 
@@ -115,15 +120,17 @@ void bucket_world_begin(struct bucket_world *w)
                                      .n = w->n,
                                      .grace_ms = 2000 + bucket_world_below(w, 2000),
                                      .retention_ms = w->retention_ms};
-    w->weak_node = bucket_world_below(w, 3) ? 1 + bucket_world_below(w, w->n) : 0;
+    w->interval_ms = w->backs_up ? 500 + bucket_world_below(w, 1501) : 0;
+    w->weak_node =
+        !(w->hardships & MACHINE_LEAVES) && bucket_world_below(w, 3) ? 1 + bucket_world_below(w, w->n) : 0;
     w->judge.has_wrong_clocks = bucket_world_below(w, 5) == 0;
     w->clients.history = w->history;
     w->clients.nodes = w->n;
     history_tell(w->history, "",
                  "%d nodes begin: tiering %d, backup %d, wrong clocks %d, grace %" PRId64
-                 " ms, points stay %" PRId64 " ms",
+                 " ms, points stay %" PRId64 " ms, hardships %#x",
                  w->n, w->clients.tiers, w->backs_up, w->judge.has_wrong_clocks, w->judge.grace_ms,
-                 w->retention_ms);
+                 w->retention_ms, w->hardships);
     bucket_clients_boot(&w->clients);
     make_nodes(w);
     if (!w->is_restored)
@@ -154,7 +161,10 @@ void bucket_world_run(struct bucket_world *w, int ms)
 
             if (node->io && !sim_up(w->s, id)) /* sim_fail_at() has ended it */
                 weir_node_crash(node, sim_crashed(w->s, id));
-            if (!sim_paused(w->s, id) && weir_node_over(node) && !(w->held_down & NODE_BIT(id))) {
+            if (!sim_paused(w->s, id) && weir_node_over(node) && !(w->held_down & NODE_BIT(id)) &&
+                id != w->absent_node) {
+                if (w->hardships & BROKERS_CHANGE)
+                    bucket_settings_draw_defaults(w, id);
                 history_tell(w->history, "", "node %d starts", id);
                 weir_node_start(node);
             }
@@ -166,14 +176,17 @@ void bucket_world_run(struct bucket_world *w, int ms)
 
 void bucket_world_await(struct bucket_world *w, const char *(*find)(struct bucket_world *w))
 {
-    const int64_t deadline = sim_now(w->s) + PATIENCE_S * NS_PER_S;
+    const int64_t began_ns = sim_now(w->s);
     const char *found, *about = "points";
 
-    while ((found = find(w)) && sim_now(w->s) < deadline)
+    while ((found = find(w)) &&
+           sim_now(w->s) - began_ns <
+               (PATIENCE_S + (found == w->status.warning ? WARNING_LASTS_S : 0)) * NS_PER_S)
         bucket_world_run(w, 2 * STEP_MS);
     for (int i = 0; found && i < w->history->logs.n; i++)
         about = strstr(found, w->history->logs.v[i]->name) ? w->history->logs.v[i]->name : about;
-    DEMAND(w->history, about, !found, "after %d s without faults, %s", PATIENCE_S, found);
+    DEMAND(w->history, about, !found, "after %d s without faults, %s",
+           (int)((sim_now(w->s) - began_ns) / NS_PER_S), found);
 }
 
 static const char *find_running_client(struct bucket_world *w)
@@ -190,21 +203,58 @@ void bucket_world_await_clients(struct bucket_world *w)
     bucket_world_await(w, find_running_client);
 }
 
-static const char *find_unswept(struct bucket_world *w)
+const struct known_log *bucket_world_find_abandoned(const struct bucket_world *w)
+{
+    const struct known_log *lone = w->history->current[LONE][0];
+
+    return !w->is_restored && lone && lone->is_abandoned && lone->deleted_ns == NEVER ? lone : NULL;
+}
+
+/* While a partition has no leader, points go on and name it, and no other one. */
+static const char *find_flaw_of_new_point(const struct bucket_world *w, const struct judged_point *p)
+{
+    const struct known_log *abandoned = bucket_world_find_abandoned(w);
+
+    if (!p || p->began_ns < w->calm_ns)
+        return "there is no new restore point";
+    if (p->root.is_partial != (abandoned && abandoned->left_out_until_ns != NEVER))
+        return p->root.is_partial ? "the points are still partial"
+                                  : "a point is complete without the leader of lone-0";
+    for (const struct stored_partition *in = p->root.partitions.v;
+         in < p->root.partitions.v + p->root.partitions.n; in++)
+        if (p->root.is_partial && in->is_stale != uuid_eq(in->topic, abandoned->id))
+            return "the points name other stale partitions than that without a leader";
+    return NULL;
+}
+
+/* Nothing is removed while the last complete point lacks objects, and only a leader could mend that. */
+static bool may_keep_garbage(const struct bucket_world *w)
+{
+    const struct bucket_judge *j = &w->judge;
+    const struct judged_point *complete = NULL;
+
+    if (!bucket_world_find_abandoned(w) || j->points.n == 0)
+        return false;
+    for (const struct judged_point *p = j->points.v; p < j->points.v + j->points.n; p++)
+        complete = p->root.is_partial ? complete : p;
+    return complete && (!complete->is_root || judged_point_find_loss(j, complete, NULL));
+}
+
+const char *bucket_world_find_unswept(struct bucket_world *w)
 {
     const struct bucket_judge *j = &w->judge;
     const char *key = bucket_judge_find_garbage(j, w->calm_ns);
-    const struct judged_point *last = j->points.n > 0 ? &j->points.v[j->points.n - 1] : NULL;
+    const char *flaw = find_flaw_of_new_point(w, j->points.n > 0 ? &j->points.v[j->points.n - 1] : NULL);
 
-    if (w->backs_up && (!last || last->began_ns < w->calm_ns || last->root.is_partial))
-        return "there is no new complete point";
+    if (w->backs_up && flaw)
+        return flaw;
     if (s3_server_find(w->server, arena_printf(&w->history->arena, "%s/sweep/hold", w->nodes[1]->cluster_id)))
         return "the sweeper waits for an operator";
-    return key ? arena_printf(&w->history->arena, "%s is left over", key) : NULL;
+    return key && !may_keep_garbage(w) ? arena_printf(&w->history->arena, "%s is left over", key) : NULL;
 }
 
 void bucket_world_await_sweep(struct bucket_world *w)
 {
     w->calm_ns = sim_now(w->s);
-    bucket_world_await(w, find_unswept);
+    bucket_world_await(w, bucket_world_find_unswept);
 }

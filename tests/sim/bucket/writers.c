@@ -74,7 +74,7 @@ static int64_t produce(struct bucket_client *c, struct target to, int index, str
     return p->error_code ? -1 : p->base_offset;
 }
 
-/* Sends the last batch until it is acknowledged. false: the log is deleted, or has forgotten the producer.
+/* Sends the last batch until it is acknowledged. false: the log is deleted or abandoned, or has forgotten the producer.
  * Only Java's producer names a topic by its id. */
 static bool send_batch(struct bucket_client *c, const struct idempotent *p, struct known_log *log)
 {
@@ -88,7 +88,7 @@ static bool send_batch(struct bucket_client *c, const struct idempotent *p, stru
                !is_forgotten || log->topic == RISKY || log->topic == TRIMMED || log->deletable_below > 0,
                "sequence %d of producer %" PRId64 " is refused with error %d", p->sequence, p->id,
                c->last_error);
-        if (is_forgotten || log->deleted_ns != NEVER)
+        if (is_forgotten || log->deleted_ns != NEVER || log->is_abandoned)
             return false;
         client_sleep(c, 300);
     }
@@ -117,7 +117,7 @@ static void write_to_log(struct bucket_client *c, struct known_log *log)
 
 void client_write_batches(struct bucket_client *c)
 {
-    for (struct known_log **log = c->arg; !c->all->must_end; client_sleep(c, 300))
+    for (struct known_log **log = c->arg; !c->all->must_end && !(*log)->is_abandoned; client_sleep(c, 300))
         write_to_log(c, *log);
 }
 

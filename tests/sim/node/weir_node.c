@@ -76,6 +76,9 @@ static void settings_load(struct weir_node *w)
 void weir_node_set(struct weir_node *w, const char *setting)
 {
     ASSERT(!w->io);
+    for (int i = w->sets.n; i-- > 0;)
+        if (strncmp(w->sets.v[i], setting, strcspn(setting, "=") + 1) == 0)
+            vector_remove(&w->sets, i, 1);
     *vector_add(w->heap, &w->sets) = heap_str(w->heap, SLICE(setting));
     config_drop(w->config);
     settings_load(w);

@@ -23,6 +23,13 @@ def fill(cluster, *topics):
         write(cluster, topic, range(3))
 
 
+def commit_anywhere(cluster, group, topic, offset):
+    """Also beyond the topic's end."""
+    consumer = clients.consumer(cluster, {"group.id": group})
+    consumer.commit(offsets=[TopicPartition(topic, 0, offset)], asynchronous=False)
+    consumer.close()
+
+
 def closed_topics(cluster):
     return set(re.findall(r"topic (\S+) are:\n(?: .*\n)*? +restore.point=", cluster.weir("configs --describe --entity-type topics").stdout))
 
@@ -137,9 +144,7 @@ def test_what_was_stored_is_loaded(start_cluster, bucket):
     clients.create_topic(old, "t", config={"remote.storage.enable": "true", "local.retention.ms": "259200000"})
     write(old, "t", ["1".ljust(5000)])
     old.weir("configs --alter --group g --add-config consumer.session.timeout.ms=60000")
-    consumer = clients.consumer(old, {"group.id": "g"})
-    consumer.commit(offsets=[TopicPartition("t", 0, 7)], asynchronous=False)
-    consumer.close()
+    commit_anywhere(old, "g", "t", 7)
     old.weir("configs --alter --entity-type brokers --entity-default --add-config log.retention.ms=172800000")
     await_point(bucket, old)
     new.weir("restore --yes")
@@ -182,3 +187,27 @@ def test_the_plan_refuses_records_that_cannot_fit(tmp_path, start_cluster, bucke
         assert "The replicas need 13 MB" in new.weir("restore --yes", code=1).stderr
         assert not clients.topics(new)
         assert opened_topics(new.weir("restore --yes --exclude large").stdout) == ["small"]
+
+
+def test_a_partial_point_is_restored_only_by_its_number(start_cluster, bucket):
+    """One partition has lost its leader. The group has passed the end that the partial point has for that partition."""
+    def plan_for(*words):
+        return new.weir("restore --dry-run", "--cluster-id", old.id, *words).stdout
+
+    old, new = start_cluster(*QUICK), start_cluster(*QUICK, *ALONE, nodes=1)
+    clients.create_topic(old, "stale")
+    clients.create_topic(old, "fresh", 1, 3)
+    write(old, "stale", range(3))
+    commit(old, "g", "stale", 1)
+    await_point(bucket, old)
+    clients.leader_of(old, "stale", 0).stop()
+    write(old, "fresh", [1])
+    commit_anywhere(old, "g", "stale", 7)
+    await_point(bucket, old)
+    burn_down(old)
+
+    newest = re.search(r"are partial: .* `--point (\d+)`", plan_for())[1]
+    assert "This point is partial" not in plan_for() + plan_for("--point", "0s")
+    output = new.weir("restore --yes", "--cluster-id", old.id, "--point", newest).stdout
+    assert "part of a transaction" in output and re.search(r"stale, .*: stale-0\.", output)
+    assert (numbers(new, "fresh"), numbers(new, "stale"), committed(new, "g", "stale")) == ([1], [0, 1, 2], 3)

@@ -76,6 +76,7 @@ static void run_tool(struct msg *start)
     struct rehearsal *r = container_of(start, struct rehearsal, start);
     const struct restore_options options = {
         .io = r->io,
+        .slice_runs = bucket_world_below(r->world, 100),
         .host = {.send = send_calls, .open_folder = open_folder, .arg = r},
         .topic = r->topic == ALL_TOPICS ? NULL : history_topic_name(r->topic),
         .refuses_partial = !r->accepts_partial,

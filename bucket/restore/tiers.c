@@ -84,6 +84,8 @@ static enum err read_usable_catalog(const struct restore *r, struct bucket_call 
  * catalog for the point, so it may be gone. */
 void restore_adopt_tiers(struct restore *r)
 {
+    if (r->point.receipt.summary.is_known) /* a later release has written it */
+        return;
     for (struct point_partition *p = r->point.partitions.v; p < r->point.partitions.v + r->point.partitions.n;
          p++) {
         const struct image_topic *topic = image_topic_by_id(r->image, p->topic);

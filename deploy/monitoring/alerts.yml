@@ -169,7 +169,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Broker {{ $labels.instance }} can't read tiered records: weir status says why"
-          action: "Put missing objects back from the bucket's own versions or replicas. Consumers wait until then, or until you delete those records."
+          action: "Put missing objects back from the bucket's own versions or replicas. Consumers of records that no replica has wait until then, or until you delete those records."
 
       - alert: WeirTieringStuck
         expr: weir_tier_uploads_failing > weir_bucket_failing

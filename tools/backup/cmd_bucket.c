@@ -1,7 +1,8 @@
-/* `weir bucket`: compares the bucket with the metadata of a running cluster, gives partitions their forgotten records back, and
- * ends a hold (bucket/sweep/hold.h). */
+/* `weir bucket`: compares the bucket with the metadata of a running cluster, gives partitions their forgotten records back,
+ * ends a hold (bucket/sweep/hold.h), and makes room in a full bucket (bucket/sweep/discard.h). */
 #include "base/text/text.h"
 #include "base/text/units.h"
+#include "bucket/sweep/discard.h"
 #include "bucket/sweep/forgotten.h"
 #include "bucket/sweep/hold.h"
 #include "bucket/sweep/sweep.h"
@@ -22,6 +23,8 @@ const struct flag flags_bucket[] = {
     ACTION("reattach", "give partitions the tiered records back that restored metadata has forgotten"),
     ACTION("hold", "remove nothing and let no restore point expire, until `release`"),
     ACTION("release", "end a hold"),
+    ACTION("free", "make room in a full bucket: give up the backup of a deleted topic at once"),
+    {"topic", 0, FLAG_TEXT, "TOPIC", NULL, NULL, "free: a topic that was deleted, or has backup.enable=false"},
     {"bootstrap-controller", 'C', FLAG_TEXT, "HOST:PORT,...", "localhost:9093", NULL, "one or more controllers of the cluster"},
     FLAGS_CONNECTION,
     {"replace", 0, FLAG_BOOL, NULL, NULL, NULL, "reattach without asking the brokers, even if that deletes records which were produced since"},
@@ -130,9 +133,13 @@ static void show_status(struct comparison *x)
     row_str(r, "hold", s->hold[0] ? s->hold : NULL);
     row_int(r, "points", s->points.n);
     row_int(r, "expiredPoints", s->n_expired);
+    row_int(r, "pointsOfOlderLineages", s->n_older);
     row_str(r, "unreadable", s->roots_err ? s->roots_why : NULL);
     row_print(r, "Folder:          {folder}\nHold:            {hold|none}\nRestore points:  {points} "
                  "({expiredPoints} expired)\n");
+    if (s->n_older > 0)
+        row_print(r, "Older lineages:  {pointsOfOlderLineages} of these points, which never expire; see "
+                     "`weir backup list`\n");
     add_amount(x->t, "all", s->all, "Objects:         {objects} ({bytes})\n");
     if (s->roots_err)
         row_print(r, "To be removed:   nothing, because {unreadable}\n");
@@ -304,6 +311,56 @@ static void reattach(struct comparison *x)
         tool_fail(t, "not all partitions were reattached; run this again when the causes are removed");
 }
 
+/* ---- free ---- */
+
+/* During a hold, the metadata may have forgotten the topic, although nobody has deleted it. */
+static bool may_free(struct comparison *x, const char *topic)
+{
+    char hold[BUCKET_WHY_MAX];
+
+    if (topic_needs_backup(x->image, SLICE(topic)))
+        tool_fail(x->t, "the topic %s is still backed up; delete it first, or set backup.enable=false for it",
+                  topic);
+    else if (backup_source_check(&x->source, sweep_read_hold(&x->source.call, hold)) && hold[0])
+        tool_fail(x->t, "the bucket is on hold because %s; see `weir bucket status`", hold);
+    return !x->t->ended;
+}
+
+static void free_topic(struct comparison *x)
+{
+    struct tool *t = x->t;
+    const char *topic = flag_text(&t->flags, "topic");
+    struct discard d;
+
+    if (!may_free(x, topic) || !backup_source_check(&x->source, discard_plan(&x->source.call, x->image,
+                                                                             SLICE(topic), &t->arena, &d)))
+        return;
+    const char *freed = text_of_bytes(&t->arena, d.bytes), *shared = text_of_bytes(&t->arena, d.shared_bytes);
+    if (d.packs.n == 0) {
+        tool_fail(t,
+                  "no object has only records of %s (%s of them share objects with other topics); choose a "
+                  "larger topic, "
+                  "or give the bucket more room",
+                  topic, shared);
+        return;
+    }
+    if (!screen_confirm(t, CONFIRM_REQUIRED,
+                        "Objects (%d, with %s) that have only records of %s will be removed. No restore "
+                        "point can bring that "
+                        "topic back afterwards. The other topics keep their backup.",
+                        d.packs.n, freed, topic) ||
+        !backup_source_check(&x->source, discard_run(&x->source.call, &d)))
+        return;
+    row_begin(&t->rows, NULL);
+    row_int(&t->rows, "objects", d.packs.n);
+    row_int(&t->rows, "bytes", d.bytes);
+    row_int(&t->rows, "sharedBytes", d.shared_bytes);
+    row_label(&t->rows, "bytes", "%s", freed);
+    row_label(&t->rows, "sharedBytes", "%s", shared);
+    row_print(&t->rows, "Removed: {bytes}. Left in objects that other topics need too: {sharedBytes}.\n");
+    row_end(&t->rows);
+}
+
 /* ---- the cluster and its folder ---- */
 
 static bool open_folder_of_cluster(struct tool *t, struct backup_source *out)
@@ -351,8 +408,12 @@ void cmd_bucket(struct tool *t)
         compare_with_cluster(t, reattach);
     else if (strcmp(word, "release") == 0)
         compare_with_cluster(t, release);
+    else if (strcmp(word, "free") == 0 && !flag_given(&t->flags, "topic"))
+        tool_usage(t, "free needs the topic: --topic NAME");
+    else if (strcmp(word, "free") == 0)
+        compare_with_cluster(t, free_topic);
     else if (strcmp(word, "hold") == 0)
         hold(t);
     else
-        tool_usage(t, "bucket needs one of status, reattach, hold and release");
+        tool_usage(t, "bucket needs one of status, reattach, hold, release and free");
 }

@@ -16,6 +16,7 @@ enum {
     SHORT_CATCH_UP_MS = 2000, /* leaves a backlog that can be copied within REMOVAL_HOLD_MS */
     CATCH_UPS_MAX = 3,
     RENEWALS_MAX = 1024,
+    TOPICS_WITH_OWN_PACKS_MAX = 16,
     CUT_TIMEOUT_MS = 5000,
     COPY_READ_MS = 5000,
     COPY_TIMEOUT_MS = 600000
@@ -398,6 +399,8 @@ struct wanted_copy {
     enum { COPY_USUAL, COPY_LARGE_BASE, COPY_RENEWAL } rank;
     enum lifetime lifetime;
     int entry;
+    int64_t bytes;
+    bool has_own_packs;
 };
 struct wanted_copies {
     VECTOR(struct wanted_copy);
@@ -407,14 +410,39 @@ static int compare_copies(const void *a, const void *b)
 {
     const struct wanted_copy *x = a, *y = b;
 
-    return (int)x->rank - (int)y->rank ?: (int)x->lifetime - (int)y->lifetime ?: x->entry - y->entry;
+    if (x->rank != y->rank)
+        return (int)x->rank - (int)y->rank;
+    if (x->has_own_packs != y->has_own_packs)
+        return y->has_own_packs - x->has_own_packs;
+    return (int)x->lifetime - (int)y->lifetime ?: x->entry - y->entry;
+}
+
+/* The largest topics share no packs, so that `weir bucket free` can remove theirs. `copies` is still in the order of the topics. */
+static void choose_topics_with_own_packs(struct wanted_copies *copies, int64_t backlog_bytes)
+{
+    for (int from = 0, to = 0; from < copies->n; from = to) {
+        const struct uuid topic = copies->v[from].series->saved.topic;
+        int64_t bytes = 0;
+
+        for (; to < copies->n && uuid_eq(copies->v[to].series->saved.topic, topic); to++)
+            bytes += copies->v[to].bytes;
+        for (int i = from; i < to; i++)
+            copies->v[i].has_own_packs = bytes >= MAX(backlog_bytes / TOPICS_WITH_OWN_PACKS_MAX, BLOCK_BYTES);
+    }
+}
+
+static bool begins_pack(const struct wanted_copy *before, const struct wanted_copy *x)
+{
+    return x->rank != before->rank || x->lifetime != before->lifetime ||
+           (before->has_own_packs && !uuid_eq(before->series->saved.topic, x->series->saved.topic));
 }
 
 static void list_wanted_copies(struct attempt *a, struct attempt_leader *l, struct wanted_copies *out)
 {
     each_entry (e, a) {
-        struct wanted_copy copy = {&e->series, COPY_USUAL, e->lifetime, (int)(e - a->draft->entries.v)};
         const int64_t bytes = MIN(series_backlog_bytes(&e->series), INT64_MAX - l->backlog_bytes);
+        struct wanted_copy copy = {&e->series, COPY_USUAL, e->lifetime, (int)(e - a->draft->entries.v),
+                                   .bytes = bytes};
 
         if (e->leader != l->call.to.node || !e->may_copy)
             continue;
@@ -427,8 +455,9 @@ static void list_wanted_copies(struct attempt *a, struct attempt_leader *l, stru
         }
         if (a->renews && e->renewal && !series_is_complete(e->renewal))
             *vector_add(&l->arena, out) =
-                (struct wanted_copy){e->renewal, COPY_RENEWAL, copy.lifetime, copy.entry};
+                (struct wanted_copy){e->renewal, COPY_RENEWAL, copy.lifetime, .entry = copy.entry};
     }
+    choose_topics_with_own_packs(out, l->backlog_bytes);
     if (out->n > 1)
         qsort(out->v, (size_t)out->n, sizeof(*out->v), compare_copies);
 }
@@ -451,7 +480,7 @@ static void prepare_copy(struct attempt *a, struct attempt_leader *l)
 
         in->ranges.v[i] = make_range(x->series, a->step > CUT_SURVEY);
         in->ranges.v[i].is_throttled = x->rank != COPY_USUAL && a->step == CUT_SURVEY;
-        in->ranges.v[i].begins_pack = i > 0 && (x->rank != x[-1].rank || x->lifetime != x[-1].lifetime);
+        in->ranges.v[i].begins_pack = i > 0 && begins_pack(x - 1, x);
     }
     l->call.in = in;
 }

@@ -1,6 +1,8 @@
 #include "broker/services/backup/pages.h"
+#include <stdlib.h>
 
 enum { SMALL_PAGE_RUNS = 256, NEW_RUNS_PER_CLEANED_PAGE = PAGE_RUNS_MAX / 16 };
+enum { DEAD_RUN_MS = 4 * 3600 * 1000 }; /* a few dead runs may stay in a page until the page is this old */
 
 struct page_writer {
     struct draft *draft;
@@ -81,17 +83,35 @@ static enum err write_runs(struct page_writer *w, struct page_scope scope, struc
     return err;
 }
 
+static bool is_worth_cleaning(const struct page_writer *w, const struct run_page *page, const struct runs *runs)
+{
+    int n_dead = 0;
+
+    for (int i = 0; i < runs->n; i++) {
+        const struct series *s = find_series(w, &runs->v[i]);
+
+        n_dead += !s || !series_needs_run(s, &runs->v[i]);
+    }
+    return n_dead > runs->n / 4 || (n_dead > 0 && llabs(w->stamp.ms - page->ref.id.stamp.ms) > DEAD_RUN_MS);
+}
+
 /* The first page goes to the end of the list, as it is or without its dead runs. */
 static enum err clean_first_page(struct page_writer *w)
 {
     const struct run_page page = w->draft->pages.v[0];
-    struct runs live = {0};
-    const enum err err = take_page(w, 0, &live);
+    struct runs runs = {0}, live = {0};
+    struct arena a;
 
-    if (!err && live.n < page.n_runs)
-        return write_runs(w, page.scope, &live);
-    *vector_add(w->draft->heap, &w->draft->pages) = page;
-    vector_drop(w->draft->heap, &live);
+    arena_init(&a, w->draft->heap, SIZE_MAX);
+    enum err err = page_read(w->call, &page, &a, &runs);
+    vector_remove(&w->draft->pages, 0, 1);
+    if (!err && is_worth_cleaning(w, &page, &runs)) {
+        add_live_runs(w, &runs, &live);
+        err = write_runs(w, page.scope, &live);
+    } else {
+        *vector_add(w->draft->heap, &w->draft->pages) = page;
+    }
+    arena_drop(&a);
     return err;
 }
 

@@ -5,7 +5,7 @@
  * with 0 bits. When a scope has 16 full pages, their runs move into the 16 scopes below it. One topic's runs are then in three scopes,
  * which have about 50 pages, and each run is written five times in all.
  *
- * A run is dead if no series needs it. Each publication looks through the next few pages, and writes those again that have dead runs.
+ * A run is dead if no series needs it. Each publication looks through the next few pages, and writes a page again if a quarter of its runs are dead, or if it has some and is four hours old.
  *
  * Loop:   a thread of the pool.
  * Memory: the runs of 16 pages, which is 54 MB; for a point with few runs, only those. */

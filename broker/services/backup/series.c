@@ -102,11 +102,16 @@ bool series_add_run(struct series *s, const struct run *run)
     return true;
 }
 
+bool series_needs_run(const struct series *s, const struct run *run)
+{
+    return run->end > s->saved.runs_from;
+}
+
 bool series_drop_run(struct series *s, const struct run *run)
 {
     struct point_partition *p = &s->saved;
 
-    if (run->end > p->runs_from)
+    if (series_needs_run(s, run))
         return false;
     p->bytes = p->bytes > run->bytes ? p->bytes - run->bytes : 0;
     p->n_runs -= p->n_runs > 0;

@@ -40,7 +40,8 @@ int64_t series_backlog_bytes(const struct series *s); /* an estimate */
 bool series_set_goal(struct series *s, const struct series_goal *goal, struct series_source *source);
 void series_begin_base(struct series *s, struct series_source *source);
 bool series_add_run(struct series *s, const struct run *run); /* false: it doesn't fit */
-/* Returns true, and no longer counts the run, if the start has passed it. */
+bool series_needs_run(const struct series *s, const struct run *run); /* false: the start has passed it */
+/* Returns true, and no longer counts the run, if the series doesn't need it. */
 bool series_drop_run(struct series *s, const struct run *run);
 /* Returns the tier's records, and what the series has after them, for a partition whose log wasn't marked. `tier` may be NULL. */
 struct point_partition series_join_tier(const struct series *s, const struct image_tier *tier);

@@ -2,6 +2,7 @@
  * leads all partitions. */
 #include "broker/services/backup/attempt.h"
 #include "broker/services/backup/copy.h"
+#include "bucket/sweep/discard.h"
 #include "bucket/sweep/sweep.h"
 #include "proto/schema/BackupCopy.h"
 #include "proto/schema/BackupCut.h"
@@ -569,6 +570,53 @@ BUCKET_TEST(backup_attempt, packs_by_lifetime)
     end_owner();
 }
 
+static struct object_id last_pack_of(const struct restore_point *point, int partition)
+{
+    struct runs *runs;
+
+    CHECK_OK(point_read_runs(&w.call, point, &partition, 1, &w.arena, &runs));
+    return runs->v[runs->n - 1].index.id;
+}
+
+/* A large topic begins and ends a pack, although its neighbours have the same lifetime. */
+BUCKET_TEST(backup_attempt, gives_a_large_topic_its_own_packs)
+{
+    add_topic("small", 1, 10);
+    add_topic("large", 2, 10);
+    add_topic("also-small", 1, 10);
+    x.marks[1].bytes = BLOCK_BYTES;
+    expect_point();
+    const struct BackupCopyRequest_Range *r = x.last_ranges;
+    CHECK(r[0].topic_id.b[0] == 2 && !r[1].begins_pack && r[2].begins_pack && !r[3].begins_pack);
+    end_owner();
+}
+
+/* Giving up a deleted topic removes the packs that only it has, and none that a topic of the cluster shares or has tiered. */
+BUCKET_TEST(backup_attempt, discards_only_what_no_other_topic_needs)
+{
+    struct discard d;
+
+    add_topic("gone", 1, 10);
+    add_topic("stays", 1, 10);
+    const struct sample tier = add_tier();
+    expect_point();
+    x.marks[0].end_offset++;
+    const struct restore_point point = expect_point();
+    const struct object_id own = last_pack_of(&point, 0);
+    replay((struct meta_record){RECORD_REMOVE_TOPIC, .remove_topic = {x.marks[0].topic_id}});
+    CHECK(!discard_plan(&w.call, w.image, SLICE("mistyped"), &w.arena, &d) && d.packs.n == 0);
+    CHECK(!discard_plan(&w.call, w.image, SLICE("gone"), &w.arena, &d) && d.packs.n == 3 &&
+          d.shared_bytes > 0);
+    uint8_t catalog[OBJECT_REF_BYTES];
+    object_ref_encode(&tier.catalog_ref, catalog);
+    replay((struct meta_record){
+        RECORD_TIER,
+        .tier = {.topic_id = x.marks[1].topic_id, .end = 4, .catalog = slice_of(catalog, sizeof(catalog))}});
+    CHECK(!discard_plan(&w.call, w.image, SLICE("gone"), &w.arena, &d) && !discard_run(&w.call, &d));
+    CHECK(d.packs.n == 1 && !stored(&own).p);
+    end_owner();
+}
+
 static enum err sweep_once(struct sweep_watch *watch)
 {
     enum err err = E_OK;
@@ -584,14 +632,6 @@ static enum err sweep_once(struct sweep_watch *watch)
         sweep_drop(&s);
     }
     return err;
-}
-
-static struct object_id last_pack_of(const struct restore_point *point, int partition)
-{
-    struct runs *runs;
-
-    CHECK_OK(point_read_runs(&w.call, point, &partition, 1, &w.arena, &runs));
-    return runs->v[runs->n - 1].index.id;
 }
 
 /* After a sweep has missed a pack, no owner reports a complete point until the one partition concerned is uploaded again. */

@@ -151,6 +151,7 @@ static bool is_set_aside(const struct bucket_judge *j, int node, const struct kn
     return false;
 }
 
+/* A node that has read the pack has found it by some catalog, so a later catalog was lost only after that check. */
 static void check_offload(const struct bucket_judge *j, const struct judged_tier *t,
                           const struct viewed_partition *p, int node, const struct stored_segment *s)
 {
@@ -163,7 +164,8 @@ static void check_offload(const struct bucket_judge *j, const struct judged_tier
 
         tally_add(TALLY_bucket_offloads_after_harm, first < end);
         DEMAND(j->history, log->name,
-               !lost || lost->readers & NODE_BIT(node) || is_set_aside(j, node, log, first) ||
+               !lost || (lost->readers | run->pack->readers) & NODE_BIT(node) ||
+                   is_set_aside(j, node, log, first) ||
                    do_disks_have(j, p, p->state.replicas & ~NODE_BIT(node), first, end),
                "node %d deletes the last copy of %" PRId64 " to %" PRId64
                ", although it has never read %s, which is lost since %.3f",

@@ -284,6 +284,8 @@ static enum err sort_out_unconfirmed(struct bucket_call *c, const struct point_i
             ids->v[n++] = ids->v[i];
     }
     ids->n = n;
+    if (listed->n > 0)
+        ids->last_receipt = listed->v[listed->n - 1];
     return E_OK;
 }
 

@@ -74,6 +74,7 @@ struct point_partition *point_find_partition(const struct restore_point *point, 
 struct point_ids {
     VECTOR(struct object_id);
     VECTOR(struct object_id) unconfirmed; /* these have no receipt, and concern only the sweeper */
+    struct object_id last_receipt;        /* the newest, of a point or a draft, even if that wasn't listed */
 };
 enum err points_list(struct bucket_call *c, struct arena *a, struct point_ids *out); /* the oldest first */
 enum err drafts_list(struct bucket_call *c, struct arena *a, struct point_ids *out);

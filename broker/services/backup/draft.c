@@ -243,6 +243,9 @@ static enum err find_base(struct draft *d, struct bucket_call *c, struct arena *
         if ((err = read_newest(c, &d->newest, 1, a, &draft)))
             return err;
     }
+    /* A later point gets a higher number, even if the list has left a point out. Otherwise the later one would expire first. */
+    if (point_number(&points.last_receipt) > point_number(&d->newest))
+        d->newest = points.last_receipt;
     const struct restore_point *base = draft.id.kind ? &draft : &point;
     continue_base(d, base);
     return d->base.kind && d->n_page_failures >= PAGE_FAILURES_MAX ? give_up_lost_pages(d, c, base, a) : E_OK;

@@ -9,6 +9,7 @@
 #include "proto/scrub_codes.h"
 #include "tests/sim/bucket/s3_server.h"
 #include "tests/unit/broker/support/replicated_topic.h"
+#include <stdio.h>
 
 #define SEGMENT "/data/0/t-0/00000000000000000000.log"
 enum { OWNER = 1, OTHER = 2 }; /* node ids */
@@ -108,6 +109,24 @@ TEST_EACH(backup_owner, continues_after_its_stand_in, IS_DURING_SURVEY)
     const struct object_id *ours = await_point(&w, OWNER);
     CHECK(ours->stamp.ms > theirs.stamp.ms);
     CHECK(point_number(ours) > point_number(&theirs));
+    end(&w);
+}
+
+/* A new owner numbers its points above one that the bucket doesn't list. Otherwise a restore would take that one for the newest. */
+TEST(backup_owner, numbers_rise_above_an_unlisted_point)
+{
+    char name[BUCKET_NAME_MAX], key[2 * BUCKET_NAME_MAX];
+    struct world w;
+
+    begin(&w, NULL);
+    for (int i = 0; i < 3; i++) {
+        snprintf(key, sizeof(key), WEIR_NODE_CLUSTER_ID "/%s", object_name(await_point(&w, OWNER), name));
+        s3_server_hide(w.server, key, i > 0 ? SIM_FOREVER : 0);
+        three_nodes_run(&w.nodes, 200); /* for the receipt */
+    }
+    sim_pause(w.nodes.sim, OWNER, true);
+    CHECK(point_number(await_point(&w, OTHER)) > point_number(&w.points[OWNER]));
+    sim_pause(w.nodes.sim, OWNER, false);
     end(&w);
 }
 

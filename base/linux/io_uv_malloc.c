@@ -16,6 +16,8 @@ enum {
     TRIMMING_BYTES = 64 << 10  /* free() looks at the end of the arena only after a block of this size */
 };
 
+static atomic_bool never_trims;
+
 static void keep_free_memory(bool keep)
 {
     mallopt(M_TRIM_THRESHOLD, keep ? 2 * MMAP_FROM_BYTES : 0);
@@ -28,9 +30,23 @@ void configure_malloc(void)
     keep_free_memory(true);
 }
 
+/* New pages for each pack of a restore cost more than downloading and checking the pack. All threads share one arena, because each arena
+ * would keep its own peak. */
+void io_keep_free_memory(void)
+{
+    enum { MMAP_THRESHOLD_MAX = 32 << 20 };
+
+    never_trims = true;
+    mallopt(M_ARENA_MAX, 1);
+    mallopt(M_MMAP_THRESHOLD, MMAP_THRESHOLD_MAX);
+    mallopt(M_TRIM_THRESHOLD, -1);
+}
+
 /* The settings apply to all threads. If two threads meet here, one of them may have to wait for its next turn. */
 static void trim_arena(struct timer *t)
 {
+    if (never_trims)
+        return;
     void *volatile block = malloc(TRIMMING_BYTES); /* volatile: the compiler would remove both calls */
 
     keep_free_memory(false);

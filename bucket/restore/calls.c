@@ -103,15 +103,6 @@ void restore_count_bytes(struct restore *r, int64_t bytes)
         r->o.host.show_progress(r->o.host.arg, &r->progress);
 }
 
-void restore_run_jobs(struct restore *r, void (*work)(void *state, int i), void *state, int n)
-{
-    if (r->o.host.run_at_once)
-        r->o.host.run_at_once(r->heap, work, state, n);
-    else
-        for (int i = 0; i < n; i++)
-            work(state, i);
-}
-
 /* ---- requests ---- */
 
 struct refusal restore_refusal_of(enum err err)

@@ -27,8 +27,6 @@ enum { RECORD_BYTES_MAX = 128 << 20 }; /* unpacked; Produce takes no larger batc
 
 #define TEXT(s) (int)(s).len, (const char *)(s).p /* for "%.*s" */
 
-enum { JOBS_MAX = 16 }; /* calls to the bucket at a time */
-
 struct restored_partition {
     struct restored_topic *topic; /* NULL: it is a coordinator's */
     struct point_partition saved;
@@ -193,7 +191,6 @@ void restore_note(struct restore *r, const char *format, ...) __attribute__((for
 const char *restore_list_names(struct restore *r, const struct topic_list *topics);
 void restore_begin_step(struct restore *r, const char *step, int64_t bytes);
 void restore_count_bytes(struct restore *r, int64_t bytes);
-void restore_run_jobs(struct restore *r, void (*work)(void *state, int i), void *state, int n);
 
 /* Why a request has failed: the error of its connection, or else the first error code in its response. */
 struct refusal {

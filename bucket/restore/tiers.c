@@ -2,6 +2,7 @@
  * tier record, at whose end its replicas begin. Nothing is swept meanwhile, because the topic has restore.point. */
 #include "metadata/kinds/tiers.h"
 #include "bucket/restore/internal.h"
+#include "bucket/store/jobs.h"
 #include "proto/schema/AlterTier.h"
 
 /* One thread's share of a partition: each n-th run. The first lane also writes the catalog. */
@@ -29,22 +30,24 @@ static bool check_lane(struct lane *l, const struct bucket_call *c, enum err err
 }
 
 /* Gives a lane to each of the next partitions. Returns how many they are. */
-static int assign_lanes(const struct restore *r, int *at, partition_filter wants, struct lane lanes[JOBS_MAX])
+static int assign_lanes(const struct restore *r, int *at, partition_filter wants,
+                        struct lane lanes[BUCKET_JOBS_AT_ONCE])
 {
     int n = 0;
 
-    for (; *at < r->partitions.n && n < JOBS_MAX && !r->err; ++*at)
+    for (; *at < r->partitions.n && n < BUCKET_JOBS_AT_ONCE && !r->err; ++*at)
         if (wants(r->partitions.v[*at]))
             lanes[n++] = (struct lane){
                 .restore = r, .partition = r->partitions.v[*at], .from = r->source, .to.heap = r->heap};
     return n;
 }
 
-static bool run_lanes(struct restore *r, void (*work)(void *lanes, int i), struct lane *lanes, int n)
+/* A lane keeps its error, because a lost object fails only its topic. */
+static bool run_lanes(struct restore *r, bucket_job_fn work, struct lane *lanes, int n)
 {
     for (int i = 0; i < n; i++)
         arena_init(&lanes[i].arena, r->heap, SIZE_MAX);
-    restore_run_jobs(r, work, lanes, n);
+    (void)bucket_for_each(&r->source, n, work, lanes);
     for (int i = 0; i < n; i++) {
         restore_check_read(r, lanes[i].partition->topic, lanes[i].failed, lanes[i].err);
         arena_drop(&lanes[i].arena);
@@ -135,24 +138,25 @@ static bool note_oldest_run(void *partition, const struct run *run)
     return false;
 }
 
-static void measure_tier(void *lanes, int i)
+static enum err measure_tier(struct bucket_call *unused, void *lanes, int i)
 {
     struct lane *l = (struct lane *)lanes + i;
     struct restored_partition *p = l->partition;
     struct tier_catalog catalog;
 
     if (!check_lane(l, &l->from, restore_read_catalog(&l->from, &p->saved, &l->arena, &catalog)))
-        return;
+        return E_OK;
     p->tiered_end = catalog.end;
     p->tiered_bytes = tier_catalog_bytes(&catalog);
     const enum err err = tier_catalog_walk(&l->from, &catalog, p->saved.start, note_oldest_run, p);
     check_lane(l, &l->from, object_is_lost(err) && l->restore->o.skips_damaged ? E_OK : err);
+    return E_OK;
 }
 
 /* Also for the topics that this command only creates, because their settings depend on their oldest records. */
 bool restore_plan_tiers(struct restore *r)
 {
-    struct lane *lanes = arena_alloc(&r->arena, JOBS_MAX * sizeof(*lanes));
+    struct lane *lanes = arena_alloc(&r->arena, BUCKET_JOBS_AT_ONCE * sizeof(*lanes));
 
     for (int i = 0; i < r->topics.n; i++)
         if (r->topics.v[i]->is_planned || (r->stage <= RESTORE_CREATING && !r->topics.v[i]->failure))
@@ -246,7 +250,7 @@ static void write_catalog(struct lane *l, struct tier_catalog *catalog)
     c->old_catalog = SLICE("");
 }
 
-static void copy_tier(void *lanes, int i)
+static enum err copy_tier(struct bucket_call *unused, void *lanes, int i)
 {
     struct lane *l = (struct lane *)lanes + i;
     struct tier_catalog catalog;
@@ -256,15 +260,16 @@ static void copy_tier(void *lanes, int i)
                    read_usable_catalog(l->restore, &l->from, l->partition, &l->arena, &catalog)) &&
         check_lane(l, &l->from, tier_catalog_walk(&l->from, &catalog, 0, copy_run, l)) && l->index == 0)
         write_catalog(l, &catalog);
+    return E_OK;
 }
 
 /* Gives the spare lanes to the partitions with more than a pack. Returns the new number of lanes. */
-static int spread_lanes(struct lane lanes[JOBS_MAX], int partitions)
+static int spread_lanes(struct lane lanes[BUCKET_JOBS_AT_ONCE], int partitions)
 {
     int n = partitions;
 
     for (int i = 0; i < partitions; i++) {
-        lanes[i].n = lanes[i].partition->tiered_bytes > PACK_BYTES ? JOBS_MAX / partitions : 1;
+        lanes[i].n = lanes[i].partition->tiered_bytes > PACK_BYTES ? BUCKET_JOBS_AT_ONCE / partitions : 1;
         for (int k = 1; k < lanes[i].n; k++) {
             lanes[n] = lanes[i];
             lanes[n++].index = k;
@@ -307,7 +312,7 @@ static bool lacks_tier(const struct restored_partition *p)
 
 bool restore_install_tiers(struct restore *r)
 {
-    struct lane *lanes = arena_alloc(&r->lists, JOBS_MAX * sizeof(*lanes));
+    struct lane *lanes = arena_alloc(&r->lists, BUCKET_JOBS_AT_ONCE * sizeof(*lanes));
     char why[BUCKET_WHY_MAX];
 
     for (int at = 0, n; (n = assign_lanes(r, &at, lacks_tier, lanes)) > 0;) {

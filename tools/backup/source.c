@@ -173,6 +173,7 @@ bool backup_source_open_except(struct tool *t, const char *unlikely, struct back
 {
     struct backup_settings settings = {0};
 
+    io_keep_free_memory();
     *out = (struct backup_source){
         .t = t,
         .cluster_id = flag_text(&t->flags, "cluster-id"),

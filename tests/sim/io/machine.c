@@ -411,6 +411,10 @@ void io_boot_id(struct io *io, uint8_t id[16])
     memcpy(id, host_of(io->s, io->node)->boot_id, 16);
 }
 
+void io_keep_free_memory(void)
+{
+}
+
 void io_populate_pages(void *p, size_t len)
 {
 }

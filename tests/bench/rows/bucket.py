@@ -1,15 +1,20 @@
-"""Three brokers with a MinIO that is 30 ms away, and shares their processors. It needs root, and 15 GB of disk.
+"""Three brokers with a MinIO that is 30 ms away, and shares their processors. It needs root, 15 GB of disk, and 3 GB in /dev/shm.
 
 The packets to MinIO get the whole delay, so a download costs the delaying program only its acknowledgements."""
 import itertools
+import json
+import os
+import shutil
 import struct
+import subprocess
+import tempfile
 import time
 from functools import cache
 from pathlib import Path
 
 import probe
 import systems
-from bucket.buckets import MinioBucket
+from bucket.buckets import FileBucket, MinioBucket
 from frame import Figure, Row, Target
 from harness import BIN, clients, network
 from harness.cleanup import at_end
@@ -17,10 +22,10 @@ from harness.cluster import Cluster
 from harness.node import BROKER, COMBINED
 from harness.process import run
 from harness.wait import until
-from measure import MIB, sync_data
-from sites import SETTINGS, Client, Site
+from measure import MIB, Machine, process_seconds, sync_data
+from sites import SETTINGS, Client, Site, one_node
 
-DISTANCE_MS, DOWNLOADS, RECORD_BYTES, RATE = 30, 8, 1000, 5000
+DISTANCE_MS, DOWNLOADS, RECORD_BYTES, RATE, RUN_BYTES = 30, 8, 1000, 5000, 400_000
 PRODUCER = {"size": RECORD_BYTES, "enable_idempotence": "true", "acks": "all"}
 PROMPT = ["remote.log.manager.task.interval.ms=200", "log.retention.check.interval.ms=200", "backup.interval.ms=2000"]
 NO_BACKUP = {"backup.enable": "false"}
@@ -94,9 +99,9 @@ def first_record_ms(node, topic):
     return 1000 * probe.seconds_until(lambda: len(probe.exchange(node.port, fetch)) > RECORD_BYTES)
 
 
-def download_rate(bucket, names):
+def download_rate(bucket, names, at_once=DOWNLOADS):
     began = time.monotonic()
-    sizes = run("curl", "--silent", "--fail", "--parallel", "--parallel-immediate", "--parallel-max", DOWNLOADS, *bucket.curl_login,
+    sizes = run("curl", "--silent", "--fail", "--parallel", "--parallel-immediate", "--parallel-max", at_once, *bucket.curl_login,
                 "--write-out", "%{size_download}\n", *(word for name in names for word in ("-o", "/dev/null", bucket.http_url(name)))).stdout
     return sum(map(int, sizes.split())) / 1e6 / (time.monotonic() - began)
 
@@ -179,6 +184,133 @@ def memory(site):
     yield turn
 
 
+def set_backup_interval(site, ms):
+    site.weir("configs", "--alter", "--entity-type", "brokers", "--entity-default", "--add-config", f"backup.interval.ms={ms}")
+
+
+def connections_to_minio():
+    """Each request under way has its own, and a command keeps them. So their number is the most requests that it has had under way."""
+    minio = f"{struct.unpack('<I', bytes(map(int, network.address(1).split('.'))))[0]:08X}:"
+    sockets = (line.split() for line in Path("/proc/net/tcp").read_text().splitlines())
+    return {local for _, local, remote, state, *_ in sockets if remote.startswith(minio) and state == "01"}
+
+
+class Backup:
+    """A restore point of one topic, in MinIO. fill(source) writes the topic "t" into a node whose backup is off, and may turn it on.
+    That node's bucket is in memory, so that it can write a point every few milliseconds."""
+
+    def __init__(self, site, fill):
+        self.site = site
+        with tempfile.TemporaryDirectory(dir="/dev/shm") as directory:
+            files = FileBucket(Path(directory, "bucket"))
+            source = one_node(site.program, [*files.settings, "backup.interval.ms=0"])
+            fill(source)
+            filled_ms = 1000 * time.time()
+            set_backup_interval(source, 200)
+            self.point = until("a point has all records", lambda: self._point_after(files, filled_ms), seconds=300, longest_pause=0.5)
+            source.nodes[0].kill()
+            shutil.rmtree(source.nodes[0].data)
+            self._upload(files)
+
+    @staticmethod
+    def _point_after(files, ms):
+        points = json.loads(run(BIN / "weir", "backup", "list", "--json", "--bucket", files.url, code=None).stdout or "[]")
+        return points and points[-1]["timestamp"] > ms and points[-1]
+
+    def _upload(self, files):
+        """Leaves out the older points."""
+        def is_needed(name):
+            return name.split("/")[1] not in ("points", "receipts") or (files.path / name).stat().st_mtime > self.point["timestamp"] / 1000 - 0.1
+
+        bucket, names = self.site.bucket, list(filter(is_needed, files.objects()))
+        self.packs = [name for name in names if "/packs/" in name]
+        self.flags = [f"--cluster-id={names[0].split('/')[0]}", *(f"--set={setting}" for setting in bucket.settings)]
+        set_distant(False)  # only to save time
+        run("curl", "--silent", "--fail", "--parallel", "--parallel-max", DOWNLOADS, *bucket.curl_login, "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD",
+            "--config", "-", input="".join(f"upload-file {files.path / name}\nurl {bucket.http_url(name)}\n" for name in names), timeout=300)
+        set_distant(True)
+
+    def command(self, name, *words, target=None):
+        """Runs a command for this point. Its figures begin with `name`. Processor time is in seconds for each GB."""
+        def others_seconds():
+            return process_seconds(self.site.bucket.pid), target.meter.cpu() if target else 0
+
+        sync_data()
+        gb, earlier, connections = self.point["bytes"] / 1e9, connections_to_minio(), set()
+        before, machine = others_seconds(), Machine()
+        with subprocess.Popen([BIN / "weir", *words, *self.flags], stdout=subprocess.DEVNULL) as process:
+            while not (ended := os.wait4(process.pid, os.WNOHANG))[0]:
+                connections |= connections_to_minio()
+                time.sleep(0.05)
+        seconds, (_, status, usage) = time.monotonic() - machine.start, ended
+        if status:
+            raise RuntimeError(f"weir {words[0]} has failed")
+        minio, broker = (after - earlier for earlier, after in zip(before, others_seconds()))
+        figures = {"rate": 1000 * gb / seconds, "cpu": (usage.ru_utime + usage.ru_stime) / gb, "minio_cpu": minio / gb, "broker_cpu": broker / gb,
+                   "busy": 100 * machine.busy(), "mib": usage.ru_maxrss / 1024, "connections": len(connections - earlier)}
+        return {f"{name}_{key}": value for key, value in figures.items()}
+
+    def measure(self, target):
+        figures = self.command("verify", "backup", "verify")
+        figures |= self.command("restore", "restore", "--yes", "--topic", "t", "-b", target.bootstrap, target=target)
+        target.topics.append("t")
+        target.delete_topics()
+        return figures
+
+    def compare_with_curl(self, target, at_once):
+        sync_data()
+        plain, figures = download_rate(self.site.bucket, self.packs, at_once), self.measure(target)
+        return {"plain": plain, "pack_kb": self.point["bytes"] / 1000 / len(self.packs), **figures,
+                **{f"{name}_ratio": plain / figures[f"{name}_rate"] for name in ("verify", "restore")}}
+
+
+def restore_packs(site):
+    """Records that were there before the backup lie in full packs, as they do after each renewal."""
+    @cache
+    def prepare(size):
+        def fill(source):
+            source.create("t", 8)
+            source.load("produce", "t", records=int(size) // RECORD_BYTES, partitions=8, **PRODUCER)
+        return Backup(site, fill)
+
+    def turn(seconds):
+        small, large = prepare(60e6 * seconds), prepare(600e6 * seconds)
+        tenth = small.measure(target)
+        return large.compare_with_curl(target, 16) | {f"small_{name}_mib": tenth[f"{name}_mib"] for name in ("verify", "restore")}
+    target = one_node(site.program)
+    yield turn
+
+
+def restore_runs(site):
+    """Each point adds a small pack. That takes as many requests as one partition does among thousands."""
+    @cache
+    def prepare(size, interval_ms=10):
+        def fill(source):
+            source.create("t", 1)
+            set_backup_interval(source, interval_ms)
+            rate = RUN_BYTES // RECORD_BYTES * 1000 // interval_ms
+            source.load("latency", "t", partitions=1, rate=rate, records=int(size) // RECORD_BYTES, **PRODUCER)
+        return Backup(site, fill)
+
+    target = one_node(site.program)
+    yield lambda seconds: prepare(160e6 * seconds).compare_with_curl(target, 64)
+
+
+def command_figures(name):
+    return [Figure(f"{name}_rate", "MB/s", name),
+            Figure(f"{name}_ratio", "×", f"{name}: its time, as a multiple of curl's", Target(1 / 0.7)),
+            Figure(f"{name}_connections", "requests", f"{name}: the most under way"),
+            Figure(f"{name}_cpu", "s", f"{name}: the command's processor time for a GB"),
+            Figure(f"{name}_minio_cpu", "s", f"{name}: MinIO's"),
+            *([Figure("restore_broker_cpu", "s", "restore: the broker's")] if name == "restore" else []),
+            Figure(f"{name}_busy", "%", f"{name}: how busy the cores were"),
+            Figure(f"{name}_mib", "MiB", f"{name}: peak memory")]
+
+
+RESTORE_FIGURES = [Figure("pack_kb", "kB", "an average request"), Figure("plain", "MB/s", "parallel downloads by curl"),
+                   *command_figures("verify"), *command_figures("restore")]
+
+
 def row(name, what, work, *figures):
     return Row(name, what, work, list(figures), site=DistantBucket, cost=None, systems=("weir",), published=False)
 
@@ -200,4 +332,8 @@ ROWS = [
         Figure("tail_s", "s", "with 240 MB on its disk"),
         Figure("tiered_s", "s", "with 5 GB more in the bucket"),
         Figure("ratio", "×", "their ratio", Target(1.5))),
+    row("bucket_packs", "3 GB of a backup in full packs", restore_packs, *RESTORE_FIGURES,
+        Figure("small_verify_mib", "MiB", "verify: peak memory for a tenth of the records"),
+        Figure("small_restore_mib", "MiB", "restore: peak memory for a tenth of the records")),
+    row("bucket_runs", "800 MB of a backup in small runs", restore_runs, *RESTORE_FIGURES),
 ]

@@ -23,7 +23,7 @@ from harness.node import BROKER, COMBINED
 from harness.process import run
 from harness.wait import until
 from measure import MIB, Machine, process_seconds, sync_data
-from sites import SETTINGS, Client, Site, one_node
+from sites import SETTINGS, Client, Site
 
 DISTANCE_MS, DOWNLOADS, RECORD_BYTES, RATE, RUN_BYTES = 30, 8, 1000, 5000, 400_000
 PRODUCER = {"size": RECORD_BYTES, "enable_idempotence": "true", "acks": "all"}
@@ -184,6 +184,11 @@ def memory(site):
     yield turn
 
 
+def start_node(site, name, *settings):
+    """A cluster of its own."""
+    return Site(site.program, [site.program.node(systems.new_directory(name), [*SETTINGS, *settings]).start()])
+
+
 def set_backup_interval(site, ms):
     site.weir("configs", "--alter", "--entity-type", "brokers", "--entity-default", "--add-config", f"backup.interval.ms={ms}")
 
@@ -203,7 +208,7 @@ class Backup:
         self.site = site
         with tempfile.TemporaryDirectory(dir="/dev/shm") as directory:
             files = FileBucket(Path(directory, "bucket"))
-            source = one_node(site.program, [*files.settings, "backup.interval.ms=0"])
+            source = start_node(site, "source", *files.settings, "backup.interval.ms=0")
             fill(source)
             filled_ms = 1000 * time.time()
             set_backup_interval(source, 200)
@@ -277,7 +282,7 @@ def restore_packs(site):
         small, large = prepare(60e6 * seconds), prepare(600e6 * seconds)
         tenth = small.measure(target)
         return large.compare_with_curl(target, 16) | {f"small_{name}_mib": tenth[f"{name}_mib"] for name in ("verify", "restore")}
-    target = one_node(site.program)
+    target = start_node(site, "target")
     yield turn
 
 
@@ -292,7 +297,7 @@ def restore_runs(site):
             source.load("latency", "t", partitions=1, rate=rate, records=int(size) // RECORD_BYTES, **PRODUCER)
         return Backup(site, fill)
 
-    target = one_node(site.program)
+    target = start_node(site, "target")
     yield lambda seconds: prepare(160e6 * seconds).compare_with_curl(target, 64)
 
 

@@ -170,6 +170,11 @@ static inline bool has_failed(const struct restored_topic *t)
     return t && t->failure;
 }
 
+static inline bool is_chosen(const struct restored_topic *t)
+{
+    return t->wish <= RESTORE_WANTED;
+}
+
 static inline bool is_being_filled(const struct restored_topic *t)
 {
     return t->state == TOPIC_RESTORING && !t->failure;
@@ -267,6 +272,9 @@ bool restore_change_topics(struct restore *r, struct topic_list topics, enum res
 /* Fails the topics whose names are taken. Returns _schemas instead if that is empty and can still be replaced, or else NULL. */
 const struct restored_topic *restore_check_names(struct restore *r);
 bool restore_create_topics(struct restore *r);
+/* failures.c */
+bool restore_plan_failures(struct restore *r);
+bool restore_check_failures(struct restore *r); /* makes one error of the chosen topics' failures */
 /* fill.c */
 bool restore_fill_topics(struct restore *r);
 /* schemas.c */

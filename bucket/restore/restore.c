@@ -208,99 +208,6 @@ static bool check_same_point(struct restore *r)
     return true;
 }
 
-static bool is_chosen(const struct restored_topic *t)
-{
-    return t->wish <= RESTORE_WANTED;
-}
-
-/* Returns the way on for the topics that fail. */
-static const char *advise(struct restore *r, const struct topic_list *failed)
-{
-    bool has_loss = false, has_closed = false, has_other = false;
-    const char *point = arena_printf(&r->arena, "--cluster-id %.*s --point", TEXT(r->point.cluster_id));
-
-    for (int i = 0; i < failed->n; i++) {
-        const struct restored_topic *t = failed->v[i];
-
-        has_loss |= object_is_lost(t->err) || t->lost_object;
-        *(t->state == TOPIC_RESTORING || t->lost_object ? &has_closed : &has_other) = true;
-    }
-    if (r->o.topic)
-        return has_loss ? " Put the object back if the bucket keeps versions. Otherwise, --skip-damaged "
-                          "names the records that are lost, "
-                          "and restores all others; or try an older point with --point."
-                        : "";
-    return arena_printf(
-        &r->arena, "%s%s%s%s",
-        has_closed ? " A topic that fails stays closed. Remove the cause, and run the same command again."
-                   : "",
-        has_loss ? " If a lost object can't be put back, `--skip-damaged --include TOPIC` restores the "
-                   "topic's other records."
-                 : "",
-        has_closed ? arena_printf(&r->arena,
-                                  " Or delete the topic, to give it up or to take it from an older point "
-                                  "with `--topic TOPIC %s NUMBER`.",
-                                  point)
-                   : "",
-        has_other ? arena_printf(&r->arena,
-                                 " A topic that wasn't created comes back with `--topic TOPIC %s %u`, under "
-                                 "another name with --as.",
-                                 point, point_number(&r->point.id))
-                  : "");
-}
-
-/* Makes one error of the topics' failures. */
-static bool check_topics(struct restore *r)
-{
-    struct bytes text = {.heap = r->heap};
-    struct topic_list failed = {0};
-
-    for (int i = 0; i < r->topics.n && !r->err; i++)
-        if (is_chosen(r->topics.v[i]) && r->topics.v[i]->failure)
-            *vector_add(&r->arena, &failed) = r->topics.v[i];
-    r->plan.failing_topics = failed.n;
-    if (failed.n == 0)
-        return !r->err;
-    if (r->o.topic) {
-        bytes_printf(&text, "%s%s", failed.v[0]->failure, advise(r, &failed));
-    } else {
-        const char *advice = advise(r, &failed);
-
-        bytes_printf(&text, "%d %s failed:\n", failed.n, failed.n == 1 ? "topic has" : "topics have");
-        for (int i = 0; i < failed.n; i++)
-            bytes_printf(&text, "  %.*s: %s\n", TEXT(failed.v[i]->wanted.name), failed.v[i]->failure);
-        bytes_printf(&text, "%s", advice + (advice[0] == ' '));
-    }
-    r->err = failed.v[0]->err;
-    r->why = arena_str(&r->arena, bytes_slice(&text));
-    bytes_drop(&text);
-    return false;
-}
-
-static void note_failing_topics(struct restore *r)
-{
-    struct topic_list failing = {0};
-    int taken_names = 0;
-
-    for (int i = 0; i < r->topics.n; i++) {
-        struct restored_topic *t = r->topics.v[i];
-
-        taken_names += t->err == E_TOPIC_ALREADY_EXISTS;
-        if (!is_chosen(t) || !(t->failure || (t->is_planned && t->lost_object)))
-            continue;
-        *vector_add(&r->arena, &failing) = t;
-        restore_note(r, "The topic %.*s will fail%s: %s", TEXT(t->wanted.name),
-                     t->failure ? "" : ", unless it has those records already", t->failure ?: t->lost_object);
-    }
-    r->plan.failing_topics = failing.n;
-    if (failing.n > 0 && taken_names == r->topics.n &&
-        r->stage == RESTORE_NOT_BEGUN) /* it may be the wrong cluster */
-        restore_fail(r, E_TOPIC_ALREADY_EXISTS, "%s The cluster has all other topics of the point too.",
-                     failing.v[0]->failure);
-    else if (failing.n > 0)
-        restore_note(r, "The other topics are restored.%s", advise(r, &failing));
-}
-
 enum err restore_make_plan(struct restore *r, struct bucket *source, const struct object_id *point,
                            const struct restore_plan **out)
 {
@@ -317,10 +224,10 @@ enum err restore_make_plan(struct restore *r, struct bucket *source, const struc
     r->planned_stage = r->stage;
     r->plan.is_finished = r->stage == RESTORE_FINISHED;
     if (r->plan.is_finished || !restore_plan_features(r) || !restore_plan_topics(r) ||
-        !(r->o.topic ? check_topics(r) : restore_plan_settings(r)) ||
+        !(r->o.topic ? restore_check_failures(r) : restore_plan_settings(r)) ||
         (r->stage <= RESTORE_CREATING && !restore_plan_groups(r)) || !restore_check_space(r))
         return r->err;
-    note_failing_topics(r);
+    restore_plan_failures(r);
     return r->err;
 }
 
@@ -336,7 +243,7 @@ static bool complete_plan(struct restore *r)
         if (restore_audit_point(r, &losses) && losses.why)
             restore_fail_topic(r, r->topics.v[0], E_NOENT, "%s.", losses.why);
     }
-    return check_topics(r) && (r->plan.groups >= 0 || restore_read_groups(r));
+    return restore_check_failures(r) && (r->plan.groups >= 0 || restore_read_groups(r));
 }
 
 static bool raise_stage(struct restore *r, enum restore_stage stage)
@@ -384,8 +291,7 @@ static bool end_if_all_are_open(struct restore *r)
     if (left.n > 0)
         restore_note(r,
                      "These topics are still closed: %s. Unless another command is at work on them, run "
-                     "`weir restore` again for them, or "
-                     "delete them first to give them up.",
+                     "`weir restore` again for them, or delete them first to give them up.",
                      restore_list_names(r, &left));
     return closed.n > 0 || (restore_apply_quotas(r) && raise_stage(r, RESTORE_FINISHED));
 }
@@ -429,6 +335,6 @@ enum err restore_run(struct restore *r)
     }
     r->plan.has_ended = true;
     note_next_steps(r);
-    check_topics(r);
+    restore_check_failures(r);
     return r->err;
 }

@@ -159,7 +159,7 @@ bool restore_plan_tiers(struct restore *r)
     struct lane *lanes = arena_alloc(&r->arena, BUCKET_JOBS_AT_ONCE * sizeof(*lanes));
 
     for (int i = 0; i < r->topics.n; i++)
-        if (r->topics.v[i]->is_planned || (r->stage <= RESTORE_CREATING && !r->topics.v[i]->failure))
+        if (r->topics.v[i]->is_planned || r->stage <= RESTORE_CREATING)
             restore_add_partitions(r, r->topics.v[i], &r->partitions);
     for (int i = 0; i < r->partitions.n; i++)
         if (has_catalog(r->partitions.v[i]))

@@ -93,10 +93,14 @@ const struct restored_topic *restore_check_names(struct restore *r)
 
     for (int i = 0; i < r->topics.n && !r->err; i++) {
         struct restored_topic *t = r->topics.v[i];
+        bool is_empty = false;
 
-        if (!is_name_taken(r, t))
-            continue;
-        if (restore_is_empty_registry(r, t) && r->stage <= RESTORE_CREATING)
+        for (struct uuid seen = {0};
+             !is_empty && is_name_taken(r, t) && !uuid_eq(seen, t->wanted.topic_id) && !r->err;) {
+            seen = t->wanted.topic_id;
+            is_empty = restore_is_empty_registry(r, t);
+        }
+        if (is_empty && r->stage <= RESTORE_CREATING)
             registry = t;
         else if (is_name_taken(r, t))
             restore_fail_topic(r, t, E_TOPIC_ALREADY_EXISTS,
@@ -145,6 +149,7 @@ struct planner {
     struct restore *r;
     struct properties old_defaults, new_defaults;
     VECTOR(struct remark) remarks;
+    bool is_silent; /* about the current topic, which needn't be created */
 };
 
 static void add_remark(struct planner *p, struct restored_topic *t, const char *text)
@@ -152,6 +157,8 @@ static void add_remark(struct planner *p, struct restored_topic *t, const char *
     struct arena *a = &p->r->arena;
     int i = 0;
 
+    if (p->is_silent)
+        return;
     while (i < p->remarks.n && strcmp(p->remarks.v[i].text, text) != 0)
         i++;
     if (i == p->remarks.n)
@@ -380,6 +387,7 @@ static void count_topic(struct restore *r, struct restored_topic *t)
     r->plan.tiered_bytes += t->tiered_bytes;
 }
 
+/* Also for a topic that exists: the operator may delete it before agreeing to the plan. */
 static void plan_creation(struct planner *p, struct restored_topic *t)
 {
     const struct image_partition *first = image_partition(t->saved, 0);
@@ -387,8 +395,7 @@ static void plan_creation(struct planner *p, struct restored_topic *t)
     struct restore *r = p->r;
 
     t->wanted.replication_factor = (int16_t)at_most(factor, r->n_brokers);
-    if (t->was_begun || t->err == E_TOPIC_ALREADY_EXISTS || r->stage > RESTORE_CREATING)
-        return;
+    p->is_silent = t->was_begun || t->err == E_TOPIC_ALREADY_EXISTS || r->stage > RESTORE_CREATING;
     if (factor > r->n_brokers)
         add_remark(p, t, arena_printf(&r->scratch, "The replication factor is lowered to %d", r->n_brokers));
     if (slice_is_caseless(old_value(p, t, "backup.enable"), "false"))
@@ -410,9 +417,9 @@ static void choose_topic(struct planner *p, struct restored_topic *t)
         t->is_tiered = r->can_tier && topic_is_tiered(r->image, t->saved->name);
     if (is_to_do && t->lost_object && !t->was_begun)
         restore_fail_topic(r, t, E_NOENT, "%s", t->lost_object);
-    if (is_to_do && t->wish > RESTORE_WANTED)
+    if (is_to_do && !is_chosen(t))
         add_remark(p, t, "These topics aren't chosen, and stay closed");
-    t->is_planned = is_to_do && t->wish <= RESTORE_WANTED && !t->failure;
+    t->is_planned = is_to_do && is_chosen(t) && !t->failure;
 }
 
 bool restore_plan_topics(struct restore *r)

@@ -136,6 +136,18 @@ def test_a_topic_that_fails_stops_no_other(start_cluster, bucket):
     assert json.loads(result.stdout.splitlines()[-1])["closedTopics"] == 0 and numbers(new, "lost") == [0, 1, 2]
 
 
+def test_a_name_that_is_freed_after_the_plan_gets_the_old_settings(start_cluster, bucket):
+    """The plan has said that the topic will fail. The next command fills it."""
+    old, new = start_cluster(*QUICK, *ALONE, nodes=1), start_cluster(*QUICK, *ALONE, nodes=1)
+    fill(old, "taken", "other")
+    old.weir("configs --alter --topic taken --add-config retention.ms=-1")
+    await_point(bucket, old)
+    clients.create_topic(new, "taken")
+    on_terminal(new, "restore", before_agreeing=lambda: new.weir("topics --delete --topic taken"), code=1)
+    assert opened_topics(new.weir("restore --yes").stdout) == ["taken"]
+    assert "retention.ms=-1" in new.weir("configs --describe --topic taken").stdout
+
+
 def test_what_was_stored_is_loaded(start_cluster, bucket):
     """The new cluster would refuse a request for these settings, and for this batch. A group is beyond the end of its topic."""
     old = start_cluster(*QUICK, *ALONE, "message.max.bytes=100000", nodes=1)

@@ -1,0 +1,97 @@
+/* Tells the operator which topics fail, and how to go on. */
+#include "bucket/restore/internal.h"
+
+/* Each sentence begins with a space. */
+static const char *advise(struct restore *r, const struct topic_list *failed)
+{
+    const char *source = arena_str(&r->arena, r->point.cluster_id);
+    bool has_loss = false, has_closed = false, has_uncreated = false;
+    struct bytes text = {.heap = r->heap};
+
+    for (int i = 0; i < failed->n; i++) {
+        const struct restored_topic *t = failed->v[i];
+        const bool stays_closed =
+            t->state == TOPIC_RESTORING || (t->state == TOPIC_MISSING && t->lost_object && !r->o.topic);
+
+        has_loss |= object_is_lost(t->err) || t->lost_object;
+        has_closed |= stays_closed;
+        has_uncreated |= !stays_closed;
+    }
+    if (has_closed &&
+        !(r->o.topic && failed->v[0]->err == E_INVALID_REQUEST)) /* such a failure has its own advice */
+        bytes_printf(&text,
+                     " A topic that fails stays closed. Remove the cause, and run the same command again.");
+    if (has_loss)
+        bytes_printf(
+            &text,
+            " If a lost object can't be put back, `--skip-damaged%s` restores the topic's other records.",
+            r->o.topic ? "" : " --include TOPIC");
+    if (has_loss && r->o.topic)
+        bytes_printf(&text, " Or try an older point with --point.");
+    if (has_closed && !r->o.topic)
+        bytes_printf(&text,
+                     " Or delete the topic, to give it up or to take it from an older point with "
+                     "`--topic TOPIC --cluster-id %s --point NUMBER`.",
+                     source);
+    if (has_uncreated && !r->o.topic)
+        bytes_printf(
+            &text,
+            " A topic that wasn't created comes back with `--topic TOPIC --cluster-id %s --point %u`, "
+            "under another name with --as.",
+            source, point_number(&r->point.id));
+    const char *advice = arena_str(&r->arena, bytes_slice(&text));
+    bytes_drop(&text);
+    return advice;
+}
+
+bool restore_check_failures(struct restore *r)
+{
+    struct bytes text = {.heap = r->heap};
+    struct topic_list failed = {0};
+
+    for (int i = 0; i < r->topics.n && !r->err; i++)
+        if (is_chosen(r->topics.v[i]) && r->topics.v[i]->failure)
+            *vector_add(&r->arena, &failed) = r->topics.v[i];
+    r->plan.failing_topics = failed.n;
+    if (failed.n == 0)
+        return !r->err;
+    const char *advice = advise(r, &failed);
+    if (r->o.topic) {
+        bytes_printf(&text, "%s%s", failed.v[0]->failure, advice);
+    } else {
+        bytes_printf(&text, "%d %s failed:\n", failed.n, failed.n == 1 ? "topic has" : "topics have");
+        for (int i = 0; i < failed.n; i++)
+            bytes_printf(&text, "  %.*s: %s\n", TEXT(failed.v[i]->wanted.name), failed.v[i]->failure);
+        bytes_printf(&text, "%s", advice + (advice[0] == ' '));
+    }
+    r->err = failed.v[0]->err;
+    r->why = arena_str(&r->arena, bytes_slice(&text));
+    bytes_drop(&text);
+    return false;
+}
+
+/* If all names are taken, the command probably speaks to the wrong cluster, whose settings and ACLs it must not touch. */
+bool restore_plan_failures(struct restore *r)
+{
+    struct topic_list failing = {0};
+    int taken_names = 0;
+
+    for (int i = 0; i < r->topics.n; i++) {
+        struct restored_topic *t = r->topics.v[i];
+
+        taken_names += t->err == E_TOPIC_ALREADY_EXISTS;
+        if (!is_chosen(t) || !(t->failure || (t->is_planned && t->lost_object)))
+            continue;
+        *vector_add(&r->arena, &failing) = t;
+        restore_note(r, "The topic %.*s will fail%s: %s", TEXT(t->wanted.name),
+                     t->failure ? "" : ", unless it has those records already", t->failure ?: t->lost_object);
+    }
+    r->plan.failing_topics = failing.n;
+    if (taken_names > 0 && taken_names == r->topics.n && r->stage == RESTORE_NOT_BEGUN)
+        return restore_fail(r, E_TOPIC_ALREADY_EXISTS,
+                            "%s The cluster has all other topics of the point too.", r->topics.v[0]->failure);
+    const char *advice = advise(r, &failing);
+    if (advice[0])
+        restore_note(r, "%s", advice + 1);
+    return true;
+}

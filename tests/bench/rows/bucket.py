@@ -201,14 +201,14 @@ def connections_to_minio():
 
 
 class Backup:
-    """A restore point of one topic, in MinIO. fill(source) writes the topic "t" into a node whose backup is off, and may turn it on.
+    """A restore point of one topic, in MinIO. fill(source) writes the topic "t" into a node with that backup.interval.ms.
     That node's bucket is in memory, so that it can write a point every few milliseconds."""
 
-    def __init__(self, site, fill):
+    def __init__(self, site, fill, interval_ms=0):
         self.site = site
         with tempfile.TemporaryDirectory(dir="/dev/shm") as directory:
             files = FileBucket(Path(directory, "bucket"))
-            source = start_node(site, "source", *files.settings, "backup.interval.ms=0")
+            source = start_node(site, "source", *files.settings, f"backup.interval.ms={interval_ms}")
             fill(source)
             filled_ms = 1000 * time.time()
             set_backup_interval(source, 200)
@@ -220,7 +220,7 @@ class Backup:
     @staticmethod
     def _point_after(files, ms):
         points = json.loads(run(BIN / "weir", "backup", "list", "--json", "--bucket", files.url, code=None).stdout or "[]")
-        return points and points[-1]["timestamp"] > ms and points[-1]
+        return points and points[-1]["timestamp"] > ms and points[-1]["state"] == "complete" and points[-1]
 
     def _upload(self, files):
         """Leaves out the older points."""
@@ -289,16 +289,15 @@ def restore_packs(site):
 def restore_runs(site):
     """Each point adds a small pack. That takes as many requests as one partition does among thousands."""
     @cache
-    def prepare(size, interval_ms=10):
+    def prepare(size, interval_ms=50):
         def fill(source):
             source.create("t", 1)
-            set_backup_interval(source, interval_ms)
             rate = RUN_BYTES // RECORD_BYTES * 1000 // interval_ms
             source.load("latency", "t", partitions=1, rate=rate, records=int(size) // RECORD_BYTES, **PRODUCER)
-        return Backup(site, fill)
+        return Backup(site, fill, interval_ms)
 
     target = start_node(site, "target")
-    yield lambda seconds: prepare(160e6 * seconds).compare_with_curl(target, 64)
+    yield lambda seconds: prepare(64e6 * seconds).compare_with_curl(target, 64)
 
 
 def command_figures(name):
@@ -340,5 +339,5 @@ ROWS = [
     row("bucket_packs", "3 GB of a backup in full packs", restore_packs, *RESTORE_FIGURES,
         Figure("small_verify_mib", "MiB", "verify: peak memory for a tenth of the records"),
         Figure("small_restore_mib", "MiB", "restore: peak memory for a tenth of the records")),
-    row("bucket_runs", "800 MB of a backup in small runs", restore_runs, *RESTORE_FIGURES),
+    row("bucket_runs", "320 MB of a backup in small runs", restore_runs, *RESTORE_FIGURES),
 ]

@@ -1,7 +1,6 @@
 /* Numbers, references and documents as bytes. encoding.h has the layouts. */
 #include "bucket/format/encoding.h"
 #include "base/compression/codec.h"
-#include "proto/bigend.h"
 
 enum { COMPRESS_FROM_BYTES = 16 << 10 };
 
@@ -48,24 +47,6 @@ static struct slice take(struct decoder *d, size_t len)
         return SLICE_NULL;
     d->rest = slice_of(d->rest.p + len, d->rest.len - len);
     return head;
-}
-
-uint64_t decode_int(struct decoder *d, int size)
-{
-    const struct slice s = take(d, (size_t)size);
-    uint64_t value = 0;
-
-    for (size_t i = 0; i < s.len; i++)
-        value = value << 8 | s.p[i];
-    return value;
-}
-
-int64_t decode_natural(struct decoder *d, int size)
-{
-    const uint64_t value = decode_int(d, size);
-
-    decode_require(d, value >> (8 * size - 1) == 0);
-    return d->failed ? 0 : (int64_t)value;
 }
 
 int decode_count(struct decoder *d, size_t element_size)

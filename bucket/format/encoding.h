@@ -15,6 +15,7 @@
  *         3. the kind in a name says what the object is. The sweep judges an object by that kind, without reading it */
 #pragma once
 #include "bucket/format/catalog.h"
+#include "proto/bigend.h"
 
 enum { OBJECT_HEADER_BYTES = 8, OBJECT_ID_BYTES = 37, SEAL_BYTES = 8, FORMAT_VERSION = 1 };
 /* Before compression. Version 2 has room for a point with 8 million partitions. */
@@ -45,8 +46,25 @@ static inline bool decode_is_complete(const struct decoder *d)
 {
     return !d->failed && d->rest.len == 0;
 }
-uint64_t decode_int(struct decoder *d, int size);
-int64_t decode_natural(struct decoder *d, int size);      /* not negative as a signed number of that size */
+/* These two are inline, because a sweep of 20 TB decodes billions of numbers. `size` is 1, 4 or 8. */
+static inline uint64_t decode_int(struct decoder *d, int size)
+{
+    const uint8_t *p = d->rest.p;
+
+    decode_require(d, (size_t)size <= d->rest.len);
+    if (d->failed)
+        return 0;
+    d->rest = slice_of(d->rest.p + size, d->rest.len - (size_t)size);
+    return size == 8 ? get_be64(p) : size == 4 ? get_be32(p) : *p;
+}
+/* A number that isn't negative as a signed one of that size. */
+static inline int64_t decode_natural(struct decoder *d, int size)
+{
+    const uint64_t value = decode_int(d, size);
+
+    decode_require(d, value >> (8 * size - 1) == 0);
+    return d->failed ? 0 : (int64_t)value;
+}
 int decode_count(struct decoder *d, size_t element_size); /* no more elements than the rest can have */
 struct slice decode_slice(struct decoder *d);             /* a copy */
 struct uuid decode_uuid(struct decoder *d);

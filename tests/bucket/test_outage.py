@@ -4,6 +4,7 @@ import os
 
 import pytest
 
+from bucket.buckets import await_point
 from harness import clients
 from harness.wait import until
 from real.monitored import serve_metrics
@@ -28,7 +29,7 @@ def test_clients_go_on_and_the_status_says_how_long_the_disks_last(start_cluster
         written.append("".join(os.urandom(50000).hex() + "\n" for _ in range(10)))
         cluster.weir("produce", "--topic", "t", input=written[-1])
         effects = [" ".join(f["effects"]) for f in status(cluster)["findings"] if "can't use the bucket" in f["what"]]
-        return effects and "a disk of broker 1 is full in" in effects[0] and "no restore point for" in effects[0]
+        return effects and "a disk of broker 1 is full in" in effects[0] and "no complete restore point for" in effects[0]
     until("the status has a forecast", write_and_look, state=lambda: status(cluster))
     assert cluster.weir("consume", "--topic", "t", "--from-beginning", "--max-messages", str(10 * len(written))).stdout == "".join(written)
     away.rename(bucket.path)
@@ -47,3 +48,24 @@ def test_an_old_restore_point_fires_an_alert(start_cluster, bucket):
     prometheus.wait_for_alerts("WeirBucketFails", "WeirRestorePointOld")
     away.rename(bucket.path)
     until("the alerts have ended", lambda: not prometheus.query('ALERTS{alertname=~"WeirBucketFails|WeirRestorePointOld"}'))
+
+
+@pytest.mark.soak
+@pytest.mark.needs("prometheus")
+def test_a_lost_object_and_a_missing_bucket_url_fire_alerts(start_cluster, bucket):
+    """The only replica is down, so the lost pack can't be replaced. Then its broker comes back without the bucket."""
+    cluster = start_cluster(*QUICK, "bucket.grace.ms=4000")
+    cluster.stop()
+    for node in cluster.nodes:
+        serve_metrics(node)
+    prometheus = Prometheus(cluster.start(), minute=1)
+    clients.create_topic(cluster, "t", assignment=[[3]])
+    cluster.weir("produce", "--topic", "t", input="a record\n")
+    await_point(bucket, cluster)
+    prometheus.wait_for_data("weir_backup_points_total > 0")
+    cluster.node(3).kill()
+    next(bucket.path.glob("*/packs/*/*")).unlink()
+    prometheus.wait_for_alerts("WeirRestorePointBroken")
+    cluster.node(3).settings = [setting for setting in cluster.node(3).settings if not setting.startswith("bucket.")]
+    cluster.start()
+    prometheus.wait_for_alerts("WeirRestorePointAgeAbsent")

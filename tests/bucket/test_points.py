@@ -11,6 +11,8 @@ from harness import clients, wire
 from harness.node import SEVERAL_LOOPS, weir
 from harness.wait import LIMIT, until
 from real import messages
+from real.monitored import serve_metrics
+from real.monitoring.test_time_metrics import scrape
 
 SURVEY, KEEP, HOLD, GROUPS, DATA, SCHEMAS, RELEASE, END = range(8)
 LOG_CHANGED, SERIES_BROKEN = 95, 99
@@ -190,6 +192,77 @@ def test_a_new_generation_mends_a_damaged_backup(start_cluster, bucket):
     await_points(bucket)
     result = verify(bucket)
     assert result["intact"] and result["bytes"] > 50 * 900000
+
+
+def status(cluster):
+    return " ".join(cluster.weir("status", code=None).stdout.split())
+
+
+def point_age(node):
+    return scrape(node).get("weir_backup_point_age_seconds")
+
+
+def test_a_lost_pack_is_replaced_without_an_operator(start_cluster, bucket):
+    cluster = start_cluster("backup.interval.ms=200", "bucket.grace.ms=4000", nodes=1)
+    clients.create_topic(cluster, "t")
+    write(cluster)
+    await_points(bucket)
+    next(bucket.path.glob("*/packs/*/*")).unlink()
+    until("the newest point is intact again", lambda: verify(bucket).get("intact") and verify(bucket)["bytes"] == 70)
+    until("the status is content", lambda: cluster.weir("status", code=None).returncode == 0)
+
+
+def test_every_broker_reports_the_age_of_the_last_complete_point(start_cluster, bucket):
+    """It grows while a partition has no leader, although partial points go on. A broker without the bucket is named."""
+    cluster = start_cluster("backup.interval.ms=200", *SMALL)
+    cluster.stop()
+    for node in cluster.nodes:
+        serve_metrics(node)
+    clients.create_topic(cluster.start(), "t", assignment=[[3]])
+    write(cluster)
+    await_points(bucket)
+    until("all brokers know a recent point", lambda: all(point_age(node) < 1 for node in cluster.nodes))
+    cluster.node(3).kill()
+    until("partial points go on", lambda: "t-0 has no leader; partial points go on" in status(cluster))
+    until("the other brokers report the age", lambda: all(point_age(node) > 1 for node in cluster.nodes[:2]))
+    cluster.node(3).settings = [setting for setting in cluster.node(3).settings if not setting.startswith("bucket.")]
+    cluster.start()
+    until("the status names it", lambda: "broker 3 has no bucket.url" in status(cluster))
+    assert point_age(cluster.node(3)) is None
+
+
+def test_the_first_backup_can_be_throttled(start_cluster, bucket):
+    """Partial points go on meanwhile, and the rate can be changed."""
+    cluster = start_cluster("backup.interval.ms=0", "backup.throttled.rate=100000", "bucket.grace.ms=8000", nodes=1)
+    clients.create_topic(cluster, "t")
+    write(cluster, [0] * 400, value=bytes(100000))
+    began = time.monotonic()
+    cluster.weir("configs", "--alter", "--entity-type", "brokers", "--entity-default", "--add-config", "backup.interval.ms=200")
+    until("the status names the throttle", lambda: "at backup.throttled.rate; partial points go on" in status(cluster))
+    assert sum(pack.stat().st_size for pack in bucket.path.glob("*/packs/*/[!.]*")) < 300000 * (time.monotonic() - began)
+    cluster.weir("configs", "--alter", "--entity-type", "brokers", "--entity-default", "--add-config", "backup.throttled.rate=1000000000")
+    until("a complete point", lambda: "the last complete restore point is" in status(cluster))
+
+
+def test_a_deleted_topic_can_be_freed_at_once(start_cluster, bucket):
+    """The other topic can still be restored from a point that had both."""
+    cluster = start_cluster("backup.interval.ms=0", nodes=1)
+    clients.create_topic(cluster, "t")
+    write(cluster)
+    clients.create_topic(cluster, "large")
+    producer = clients.producer(cluster)
+    for _ in range(4):
+        producer.produce("large", bytes(900000))
+    assert producer.flush(LIMIT) == 0
+    cluster.weir("configs", "--alter", "--entity-type", "brokers", "--entity-default", "--add-config", "backup.interval.ms=200")
+    await_points(bucket)
+    cluster.weir("configs", "--alter", "--entity-type", "brokers", "--entity-default", "--add-config", "backup.interval.ms=0")
+    free = ["bucket", "free", "--topic", "large", "--yes", "--bucket", bucket.url, "-C", cluster.node(1).controller_address]
+    assert "is still backed up" in weir(*free, code=1).stderr
+    cluster.weir("topics", "--delete", "--topic", "large")
+    assert json.loads(weir(*free, "--json").stdout)["bytes"] > 4 * 900000
+    cluster.weir("restore", "--topic", "t", "--as", "copy", "--point", "1", "--yes")
+    assert cluster.weir("get-offsets", "--topic", "copy").stdout.strip() == "copy:0:1"
 
 
 def test_a_single_replica_without_a_manifest_gets_points(start_cluster, bucket):

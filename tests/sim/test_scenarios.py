@@ -112,6 +112,15 @@ def test_large_failover(brokers, partitions):
 
 
 @pytest.mark.soak
+@pytest.mark.parametrize("partitions", [30, 300])
+def test_a_month_of_the_backup(partitions):
+    """With a point every minute, a month uploads at most 1.5 times its records. docs/bucket.md has the figures that this prints."""
+    figures = run(BIN / "unit", "backup_month/", timeout=None, env={**os.environ, "MONTH_PARTITIONS": str(partitions)}).stdout
+    print(figures)
+    assert f"{partitions} partitions" in figures
+
+
+@pytest.mark.soak
 def test_large_balancing():
     """The planner alone, with 50 brokers and 50,000 partitions, ends within a tenth of the mean and copies at most 1.3 times the necessary
     bytes: after growth, for a drain, and from a lopsided start."""

@@ -1,5 +1,6 @@
 /* Stores changed objects with valid checksums, and uses them as the product does. What a decoder accepts must keep its promises. */
 #pragma once
+#include "bucket/sweep/damage.h"
 #include "bucket/sweep/state.h"
 #include "tests/unit/bucket/sample_bucket.h"
 
@@ -10,6 +11,9 @@ enum hostile_kind {
     HOSTILE_SNAPSHOT,
     HOSTILE_POINT,
     HOSTILE_STATE,
+    HOSTILE_PARTIAL_POINT,
+    HOSTILE_RECEIPT,
+    HOSTILE_DAMAGE,
     HOSTILE_KINDS
 };
 
@@ -38,6 +42,20 @@ static inline void make_originals(const struct sample *s, struct slice out[HOSTI
     out[HOSTILE_SNAPSHOT] = copy_of(s->point.snapshot.v);
     out[HOSTILE_POINT] = fields_of(key_of(&s->point.id));
     out[HOSTILE_STATE] = fields_of(CLUSTER "/sweep/state");
+
+    struct restore_point partial = s->point;
+    const struct object_id receipt = point_receipt(&partial.id);
+    const struct backup_damage damage = {1,
+                                         {&(uint64_t){9}, 1, 1},
+                                         {&partial.id, 1, 1},
+                                         {&(struct lost_tier){TOPIC_ID, 0, 4}, 1, 1},
+                                         SLICE("w")};
+    partial.partial_why = SLICE("w");
+    partial.receipt.names = (struct topic_names){{&(struct topic_name){1, 2, 1}, 1, 1}, 1};
+    ASSERT(!point_write(&w.call, &partial, INT64_MAX) && !damage_write(&w.call, 0, &damage));
+    out[HOSTILE_PARTIAL_POINT] = fields_of(key_of(&partial.id));
+    out[HOSTILE_RECEIPT] = fields_of(key_of(&receipt));
+    out[HOSTILE_DAMAGE] = fields_of(CLUSTER "/sweep/damage");
 }
 
 /* Returns a copy of the object with other bytes in the place of those of `ref`. */
@@ -83,13 +101,48 @@ static inline bool use_catalog(struct tier_catalog *x)
     return true;
 }
 
-static inline bool use_point(const struct object_id *id, struct slice fields)
+static inline void store_document(const struct object_id *id, int version, struct slice fields)
 {
-    struct restore_point point;
+    w.bytes.len = 0;
+    encode_header(&w.bytes, id->kind);
+    document_encode(version, fields, &w.bytes);
+    ASSERT(!put_sealed(&w.call, object_name(id, (char[BUCKET_NAME_MAX]){0}), &w.bytes));
+}
+
+static inline bool use_receipt(struct restore_point *point, struct slice fields)
+{
+    const struct object_id receipt = point_receipt(&point->id);
+    struct topic_search found;
     struct runs *runs;
 
-    ASSERT(!sealed_write(&w.call, object_name(id, (char[BUCKET_NAME_MAX]){0}), OBJECT_POINT, fields));
+    store_document(&receipt, 2, fields);
+    ASSERT(!point_read_receipt(&w.call, &w.arena, point));
+    (void)point_read_runs(&w.call, point, NULL, 0, &w.arena, &runs);
+    ASSERT(!points_find_topic(&w.call, &(struct point_ids){.v = &point->id, .n = 1}, SLICE("t"), &found) &&
+           found.newest < 1);
+    topic_names_settle(&point->receipt.names, 2);
+    point->pages.v[0].scope = (struct page_scope){0};
+    return point->receipt.summary.is_known;
+}
+
+static inline bool use_damage(struct slice fields)
+{
+    struct backup_damage damage;
+
+    ASSERT(!sealed_write(&w.call, "sweep/damage", 0, fields) && !damage_read(&w.call, 0, &w.arena, &damage));
+    (void)damage_has_series(&damage, 9);
+    return damage.why.len > 0;
+}
+
+static inline bool use_point(const struct object_id *id, int version, struct slice fields)
+{
+    struct restore_point point;
+    struct audit audit;
+    struct runs *runs;
+
+    store_document(id, version, fields);
     if (point_read(&w.call, id, &w.arena, &point) ||
+        audit_point(&w.call, NULL, &point, NULL, 0, &w.arena, &audit) ||
         point_read_runs(&w.call, &point, NULL, 0, &w.arena, &runs))
         return false;
     for (int i = 0; i < point.partitions.n; i++) {
@@ -144,7 +197,13 @@ static inline bool use_hostile(struct sample s, enum hostile_kind kind, struct s
         image_unref(image, &w.free_list);
         return true;
     case HOSTILE_POINT:
-        return use_point(&s.point.id, content);
+        return use_point(&s.point.id, 1, content);
+    case HOSTILE_PARTIAL_POINT:
+        return use_point(&s.point.id, 2, content);
+    case HOSTILE_RECEIPT:
+        return use_receipt(&s.point, content);
+    case HOSTILE_DAMAGE:
+        return use_damage(content);
     default:
         return use_state(content);
     }

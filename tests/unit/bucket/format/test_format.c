@@ -1,4 +1,5 @@
 /* The objects of a bucket: their bytes, their round trips, and damaged or hostile ones. */
+#include "bucket/sweep/damage.h"
 #include "bucket/sweep/hold.h"
 #include "bucket/sweep/state.h"
 #include "tests/unit/bucket/hostile_objects.h"
@@ -38,6 +39,13 @@ static struct object_ref fixed_ref(enum object_kind kind)
 #define SPANS_HEX(epoch) I4(01) I4(epoch) I4(52) I8(53) I8(54)
 #define GOLDEN_STATE I4(07) I8(01) I8(02) I8(03) ID(05) SPANS_HEX(50) SPANS_HEX(51) I4(01) I8(61)
 #define GOLDEN_HOLD "7765697200010000" "0100" I4(01) "68" "4dc1e24164d7b83e"
+#define GOLDEN_PARTIAL "0200" ID(05) I4(01) "63" I4(01) "64" I4(09) REF(04) \
+    I4(01) TOPIC_HEX I4(06) I8(01) I8(01) I8(05) NO_REF_HEX I8(41) I8(42) I8(43) I4(44) I4(45) I4(01) SUMMARY_HEX \
+    I4(07) I4(01) "77" ID(05) I4(01) I4(00) I4(01) REF(04)
+#define NO_REF_HEX "00" I8(00) I8(00) I4(00) I4(00) I4(00) I8(00) I4(00) I4(00) I8(00)
+#define GOLDEN_SUMMARY "0200" "01" I4(07) I4(61) I4(01) I4(01) I8(43) I8(62)
+#define GOLDEN_GUIDE "01" I8(63) I4(01) "0403" I4(64) I4(01) I8(65) I4(66) I4(67)
+#define GOLDEN_DAMAGE "0100" I4(07) I4(01) I4(01) I8(02) I4(01) ID(02) I4(01) TOPIC_HEX I4(03) I8(04) I4(01) "77"
 /* clang-format on */
 
 /* Buckets outlive releases, so these bytes never change. */
@@ -72,7 +80,122 @@ BUCKET_TEST(bucket_format, writes_golden_bytes)
     CHECK_STR(hex(stored(&id)), GOLDEN_POINT);
 }
 
-/* So do the sweeper's. Its state has a random version, which also changes its seal. */
+static const char *hex_between(struct slice object, size_t from, size_t until_end)
+{
+    return hex(slice_of(object.p + from, object.len - from - until_end));
+}
+
+/* So do those of a point that needs version 2, of a receipt, and of the sweeper's list of lost objects. */
+BUCKET_TEST(bucket_format, writes_golden_bytes_of_version_2)
+{
+    enum { SUMMARY_END = OBJECT_HEADER_BYTES + 35 };
+    struct object_ref parts[] = {fixed_ref(OBJECT_SNAPSHOT), fixed_ref(OBJECT_SNAPSHOT)};
+    struct run_page page = {fixed_ref(OBJECT_PAGE), 0, 2, 0x31, 0x32, 1, {4, 3}};
+    struct point_partition partition = {TOPIC_ID, 6, 1, 1, 5, .series = 0x41, 0x42, 0x43, 0x44, 0x45, true};
+    const struct object_id id = fixed_ref(OBJECT_POINT).id, receipt = point_receipt(&id);
+    const struct restore_point point = {id,
+                                        id,
+                                        SLICE("c"),
+                                        SLICE("d"),
+                                        9,
+                                        {{parts, 2, 2}},
+                                        {&partition, 1, 1},
+                                        {&page, 1, 1},
+                                        7,
+                                        SLICE("w"),
+                                        id,
+                                        {{.n_topics = 0x61, .tiered_bytes = 0x62},
+                                         {{&(struct topic_name){0x65, 0x66, 0x67}, 1, 1}, 0x64},
+                                         true,
+                                         0x63}};
+    const struct backup_damage damage = {1,
+                                         {&(uint64_t){2}, 1, 1},
+                                         {&page.ref.id, 1, 1},
+                                         {&(struct lost_tier){TOPIC_ID, 3, 4}, 1, 1},
+                                         SLICE("w")};
+
+    CHECK(!point_write(&w.call, &point, INT64_MAX) && !damage_write(&w.call, 7, &damage));
+    CHECK_STR(hex_between(stored(&id), OBJECT_HEADER_BYTES, SEAL_BYTES), GOLDEN_PARTIAL);
+    CHECK_STR(hex_between(stored(&receipt), OBJECT_HEADER_BYTES, stored(&receipt).len - SUMMARY_END),
+              GOLDEN_SUMMARY);
+    CHECK_STR(hex_between(stored(&receipt), SUMMARY_END + SEAL_BYTES, SEAL_BYTES), GOLDEN_GUIDE);
+    CHECK_STR(hex_between(s3_server_find(w.server, CLUSTER "/sweep/damage")->content, OBJECT_HEADER_BYTES,
+                          SEAL_BYTES),
+              GOLDEN_DAMAGE);
+}
+
+/* The empty receipt of 0.3.0, and a damaged one, cost only the hints. */
+BUCKET_TEST(bucket_format, does_without_the_content_of_a_receipt)
+{
+    struct restore_point point = sample_objects().point;
+    const struct object_id receipt = point_receipt(&point.id);
+    struct point_summary summary;
+
+    CHECK_OK(point_write(&w.call, &point, INT64_MAX));
+    CHECK(!point_read_summary(&w.call, &point.id, &summary) && summary.is_known && summary.n_partitions == 1);
+    stored(&receipt).p[20] ^= 1;
+    for (int i = 0; i < 2; i++) {
+        CHECK(!point_read_summary(&w.call, &point.id, &summary) && !summary.is_known);
+        CHECK(!point_read_receipt(&w.call, &w.arena, &point) && !point.receipt.summary.is_known);
+        CHECK_OK(sealed_write(&w.call, object_name(&receipt, (char[BUCKET_NAME_MAX]){0}), OBJECT_RECEIPT,
+                              SLICE("")));
+    }
+}
+
+/* When topics are deleted faster than one receipt remembers, the search goes on in an older receipt. */
+BUCKET_TEST(bucket_format, finds_a_topic_behind_many_deleted_ones)
+{
+    struct restore_point point = sample_objects().point;
+    struct topic_names *names = &point.receipt.names;
+    struct topic_search found;
+    struct point_ids points;
+
+    for (uint32_t number = 1; number <= 10; number++, point.id = point_id_after(w.io, stamp(), &point.id)) {
+        for (int i = 0; i < DELETED_NAMES_MAX / 2; i++)
+            *vector_add(&w.arena, names) =
+                topic_name_of(SLICE(arena_printf(&w.arena, "%u-%d", number, i)), TOPIC_ID, number);
+        topic_names_settle(names, number);
+        CHECK(names->n <= DELETED_NAMES_MAX * 3 / 2 && !point_write(&w.call, &point, INT64_MAX));
+    }
+    CHECK_OK(points_list(&w.call, &w.arena, &points));
+    for (int i = 0; i < 10; i++) {
+        CHECK_OK(points_find_topic(&w.call, &points, SLICE(arena_printf(&w.arena, "%d-7", i + 1)), &found));
+        CHECK(found.newest == i && found.namesake == -1 && found.n_unknown == 0);
+    }
+}
+
+static void write_large_snapshot(void)
+{
+    enum { VALUE_BYTES = 30000, VALUES = SNAPSHOT_PART_BYTES / VALUE_BYTES * 3 / 2 };
+    const struct slice value = slice_of(arena_alloc(&w.arena, VALUE_BYTES), VALUE_BYTES);
+    struct snapshot_parts parts;
+    struct image *read;
+
+    for (int i = 0; i < VALUES; i++) {
+        io_random(w.io, value.p, value.len);
+        for (size_t k = 0; k < value.len; k++)
+            value.p[k] = (uint8_t)(' ' + value.p[k] % 95);
+        image_replay(w.image, &w.free_list,
+                     &(struct meta_record){RECORD_CONFIG,
+                                           .config = {CONFIG_GROUP, SLICE(arena_printf(&w.arena, "%d", i)),
+                                                      SLICE("x"), value}});
+    }
+    image_seal(w.image);
+    CHECK(!bucket_snapshot_write(&w.call, stamp(), w.image, &w.arena, &parts) && parts.n == 2);
+    CHECK_OK(bucket_snapshot_read(&w.call, &parts, &w.free_list, &read));
+    CHECK_EQ(image_hash(read, w.call.heap), image_hash(w.image, w.call.heap));
+    image_unref(read, &w.free_list);
+    parts.n--;
+    CHECK_EQ(bucket_snapshot_read(&w.call, &parts, &w.free_list, &read), E_CORRUPT_MESSAGE);
+}
+
+/* Metadata that is too large for one object is stored in several, and needs them all. */
+TEST_LONG(bucket_format, stores_a_large_snapshot_in_parts)
+{
+    with_bucket(write_large_snapshot);
+}
+
+/* The bytes of the sweeper's objects never change either. Its state has a random version, which also changes its seal. */
 BUCKET_TEST(bucket_format, sweeper_writes_golden_bytes)
 {
     enum { UP_TO_VERSION = 18, SEAL = 8 };

@@ -2,7 +2,7 @@
  * are the product's own, with the default settings. The test plays the one leader, and a bucket that stores only the size of a pack.
  *
  * Each partition gets 400 kB for each point, as one of the 5,000 partitions of a 20 TB cluster does. To be quick, the test has only a few
- * partitions, and a point every 20 minutes. With MONTH_PARTITIONS=300 in the environment it has so many, and a point every minute. */
+ * partitions, and a point every hour. With MONTH_PARTITIONS=300 in the environment it has so many, and a point every minute. */
 #include "base/text/text.h"
 #include "broker/services/backup/attempt.h"
 #include "broker/services/backup/copy.h"
@@ -23,9 +23,8 @@ static const struct workload {
     int tables_per_ten;       /* topics that are compacted to a day's records */
     int quiet_per_ten;        /* topics that get one record for each point, and keep it for ever */
     int segments_per_week;    /* retention deletes whole segments; 0: single records */
-    double bucket_factor_max; /* of what the disks have; 50 TB for 20 TB is 2.5 */
-} WORKLOADS[] = {{"a week's retention", 0, 0, 0, 2.5},
-                 {"with tables, quiet topics and segments", 1, 1, 4, 2.75}};
+} WORKLOADS[] = {{"a week's retention", 0, 0, 0},
+                 {"with tables, quiet topics and segments", 1, 1, 4}};
 
 static struct {
     const struct workload *load;
@@ -300,7 +299,10 @@ static void judge_month(void)
                (long long)x.n_puts, on_disks / 1e9, (double)x.most_stored_bytes / on_disks, (long long)n_runs,
                x.draft.pages.n);
     CHECK((double)x.uploaded_bytes <= 1.5 * produced);
-    CHECK((double)x.most_stored_bytes <= x.load->bucket_factor_max * on_disks);
+    /* The oldest point needs what the disks had a week ago, and all records since. With the grace period that is 45 TB for 20 TB on the
+     * disks, and the target is 50 TB. Renewals may add their budget. */
+    const double needed = on_disks + produced / DAYS * (7 + 1.75);
+    CHECK((double)x.most_stored_bytes <= needed * 50 / 45 * (x.load->tables_per_ten ? 1.25 : 1));
 }
 
 static void play_month(void)
@@ -332,7 +334,7 @@ TEST_LONG_EACH(backup_month, uploads_and_keeps_little_more_than_the_records, WOR
     const char *size = getenv("MONTH_PARTITIONS");
 
     x.load = row;
-    x.n_partitions = size ? atoi(size) : 20;
-    x.interval_ms = size ? MINUTE_MS : 20 * MINUTE_MS;
+    x.n_partitions = size ? atoi(size) : 10;
+    x.interval_ms = size ? MINUTE_MS : 60 * MINUTE_MS;
     with_bucket(play_month);
 }

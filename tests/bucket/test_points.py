@@ -39,8 +39,8 @@ def copy(node, marked, start=0, **conditions):
     return call(node, "BackupCopy", MaxMs=60000, Ranges=[{**one, **conditions}])["Results"][0]
 
 
-def write(brokers, partitions=(0,), value="v", key="k"):
-    producer = clients.producer(brokers)
+def write(brokers, partitions=(0,), value="v", key="k", settings=None):
+    producer = clients.producer(brokers, settings or {})
     producer.list_topics("t", timeout=LIMIT)
     for partition in partitions:
         producer.produce("t", value, key, partition=partition)
@@ -235,11 +235,11 @@ def test_the_first_backup_can_be_throttled(start_cluster, bucket):
     """Partial points go on meanwhile, and the rate can be changed."""
     cluster = start_cluster("backup.interval.ms=0", "backup.throttled.rate=100000", "bucket.grace.ms=8000", nodes=1)
     clients.create_topic(cluster, "t")
-    write(cluster, [0] * 400, value=bytes(100000))
+    write(cluster, [0] * 2000, value=bytes(20000), settings={"batch.size": 1})
     began = time.monotonic()
     cluster.weir("configs", "--alter", "--entity-type", "brokers", "--entity-default", "--add-config", "backup.interval.ms=200")
     until("the status names the throttle", lambda: "at backup.throttled.rate; partial points go on" in status(cluster))
-    assert sum(pack.stat().st_size for pack in bucket.path.glob("*/packs/*/[!.]*")) < 300000 * (time.monotonic() - began)
+    assert sum(pack.stat().st_size for pack in bucket.path.glob("*/packs/*/[!.]*")) <= 100000 * (time.monotonic() - began)
     cluster.weir("configs", "--alter", "--entity-type", "brokers", "--entity-default", "--add-config", "backup.throttled.rate=1000000000")
     until("a complete point", lambda: "the last complete restore point is" in status(cluster))
 

@@ -195,6 +195,15 @@ static int64_t throttled_rate(const struct copy *c)
                                       : INT64_MAX;
 }
 
+/* What the rate allows in a quarter of MaxMs. */
+static size_t throttled_piece_bytes(const struct copy *c)
+{
+    const struct BackupCopyRequest *in = c->request->in;
+    const double bytes = (double)throttled_rate(c) * MAX(in->max_ms, 1) / 4000;
+
+    return bytes < PACK_BYTES ? (size_t)bytes + 1 : PACK_BYTES;
+}
+
 /* A single batch may take longer than MaxMs at a very low rate. The owner mustn't wait for ever, so the rate is then exceeded. */
 static void on_piece_read(struct msg *call)
 {
@@ -240,7 +249,7 @@ static void read_piece(struct copy *c)
         .leader_epoch = x->rest.leader_epoch,
         .offset = x->rest.start_offset,
         .end = x->rest.end_offset,
-        .max_bytes = MIN(PACK_FULL_BYTES - pack_size(c->pack), (uint64_t)throttled_rate(c)),
+        .max_bytes = MIN(PACK_FULL_BYTES - pack_size(c->pack), throttled_piece_bytes(c)),
         .pack = c->pack,
         .done = on_exported};
     x->reader = (struct record_reader){.owner = x->export.owner, .resume = continue_piece};
@@ -320,7 +329,7 @@ static bool is_pack_finished(const struct copy *c)
     const struct BackupCopyRequest *in = c->request->in;
     const struct BackupCopyResponse *out = c->request->out;
 
-    /* A piece stops short of its range when the pack has no room for the next batch, or after a second's worth of the throttle. */
+    /* A piece stops short of its range when the pack has no room for the next batch, or the throttle allows no more. */
     if (c->has_rest || pack_size(c->pack) >= PACK_FULL_BYTES || !has_more_to_read(c))
         return true;
     return in->ranges.v[out->results.n].begins_pack && pack_size(c->pack) >= BLOCK_BYTES;

@@ -234,8 +234,8 @@ static void find_gaps(struct auditor *x, struct bucket_call *c)
         struct partition_losses *losses = &x->result->partitions[index_of(x, p)];
 
         if (x->n_offsets[index_of(x, p)] < (uint64_t)(p->end - p->runs_from))
-            note_if_lost(x, c, bucket_fail(c, E_NOENT, "the offsets of a partition have a gap"),
-                         &losses->runs, (struct lost_offsets){.first = p->runs_from, .end = p->end});
+            (void)note_if_lost(x, c, bucket_fail(c, E_NOENT, "the offsets of a partition have a gap"),
+                               &losses->runs, (struct lost_offsets){.first = p->runs_from, .end = p->end});
         x->result->n_damaged += range_is_lost(&losses->runs) || range_is_lost(&losses->tiered);
     }
 }

@@ -44,8 +44,8 @@ struct restore_point {
     VECTOR(struct run_page) pages;
     uint32_t lineage;         /* 0: the first one in its folder */
     struct slice partial_why; /* a clause for the operator, in printable ASCII; empty: it is complete */
-    struct object_id
-        last_complete; /* of a partial point: the newest complete one of its lineage; no object: there is none */
+    /* Of a partial point: the newest complete point of its lineage. No object: there is none. */
+    struct object_id last_complete;
     struct receipt receipt; /* zeros, until point_read_receipt() has found one */
 };
 static inline bool point_is_partial(const struct restore_point *point)

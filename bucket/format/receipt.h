@@ -28,8 +28,8 @@ struct topic_name {
 };
 struct topic_names {
     VECTOR(struct topic_name); /* by the two hashes */
-    uint32_t
-        known_from; /* no topic is missing that a point with this or a higher number has; 0: the list is unused */
+    /* The list has all topics of the points with this or a higher number. 0: no point has used the list. */
+    uint32_t known_from;
 };
 enum { DELETED_NAMES_MAX = 1024 };
 struct topic_name topic_name_of(struct slice name, struct uuid id, uint32_t point);

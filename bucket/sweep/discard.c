@@ -1,6 +1,4 @@
 #include "bucket/sweep/discard.h"
-#include "base/check.h"
-#include "base/text/text.h"
 #include "bucket/format/encoding.h"
 #include "bucket/store/jobs.h"
 #include "metadata/kinds/tiers.h"
@@ -25,12 +23,6 @@ struct planner {
     int root;         /* counts the points, drafts and catalogs that were read */
     struct discard *result;
 };
-
-bool topic_needs_backup(const struct image *image, struct slice name)
-{
-    return image_topic_by_name(image, name) &&
-           !slice_is_caseless(slice_trim(image_config(image, CONFIG_TOPIC, name, "backup.enable")), "false");
-}
 
 static struct pack_use *find_pack(const struct planner *p, const struct object_id *id)
 {
@@ -197,7 +189,6 @@ enum err discard_plan(struct bucket_call *c, const struct image *image, struct s
     struct planner p = {.call = c, .image = image, .name = name, .arena = a, .result = out};
     uint64_t seed;
 
-    ASSERT(!topic_needs_backup(image, name));
     *out = (struct discard){0};
     io_random(bucket_io(c->bucket), &seed, sizeof(seed));
     map_init(&p.packs, c->heap, seed);

@@ -16,9 +16,7 @@ struct discard {
     int64_t shared_bytes; /* of the topic, in packs that have to stay */
 };
 
-/* True unless the topic of this name was deleted, or has backup.enable=false. */
-bool topic_needs_backup(const struct image *image, struct slice name);
-/* `image` is the cluster's fresh metadata, by which the topic needs no backup. It looks at the newest draft and at a few points that are
+/* `image` is the cluster's fresh metadata, by which the topic is deleted or has backup.enable=false. It looks at the newest draft and at a few points that are
  * spread over the time. What only other points have is left to the sweeper. */
 enum err discard_plan(struct bucket_call *c, const struct image *image, struct slice name, struct arena *a,
                       struct discard *out);

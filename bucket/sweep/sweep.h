@@ -48,8 +48,8 @@ struct sweep {
     struct sweep_settings settings;
     struct sweep_watch *watch;
     int64_t began; /* io_clock() before the first image was asked for */
-    uint32_t
-        complete_point; /* the number of the point that the brokers report as complete by then; 0: none */
+    /* The number of the point that the brokers report as complete at that time. 0: none. */
+    uint32_t complete_point;
 
     /* Results. */
     char hold[BUCKET_WHY_MAX]; /* empty: there is none */

@@ -16,7 +16,7 @@ ORDER = {
     "": "base proto schema|log|metadata quorum|config|net|cluster bucket broker|sql tools tests|deploy",
     "schema": ". avro|protobuf|json",
     "net": ". sasl client|http",
-    "bucket": "store format sweep|restore",
+    "bucket": "store format audit sweep|restore",
     "broker": "node security request peer control data services monitor api server",
     "broker/control": "voters liveness balancer controller registration",
     "broker/data": "storage replica",

@@ -6,6 +6,7 @@
 #include "bucket/sweep/forgotten.h"
 #include "bucket/sweep/hold.h"
 #include "bucket/sweep/sweep.h"
+#include "config/settings.h"
 #include "metadata/kinds/tiers.h"
 #include "proto/schema/AlterTier.h"
 #include "proto/schema/DescribeCluster.h"
@@ -318,7 +319,8 @@ static bool may_free(struct comparison *x, const char *topic)
 {
     char hold[BUCKET_WHY_MAX];
 
-    if (topic_needs_backup(x->image, SLICE(topic)))
+    if (image_topic_by_name(x->image, SLICE(topic)) &&
+        setting_bool(settings_of(x->source.settings, x->image, SLICE(topic)), T_backup_enable))
         tool_fail(x->t, "the topic %s is still backed up; delete it first, or set backup.enable=false for it",
                   topic);
     else if (backup_source_check(&x->source, sweep_read_hold(&x->source.call, hold)) && hold[0])

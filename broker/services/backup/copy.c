@@ -243,15 +243,15 @@ static void read_piece(struct copy *c)
         end_piece(x, E_UNKNOWN_TOPIC_OR_PARTITION, NULL);
         return;
     }
-    x->export = (struct batch_export){
-        .owner = partition_loop(net->node, topic->name, x->rest.index),
-        .id = partition_id_of(topic, x->rest.index),
-        .leader_epoch = x->rest.leader_epoch,
-        .offset = x->rest.start_offset,
-        .end = x->rest.end_offset,
-        .max_bytes = MIN(PACK_FULL_BYTES - pack_size(c->pack), throttled_piece_bytes(c)),
-        .pack = c->pack,
-        .done = on_exported};
+    x->export = (struct batch_export){.owner = partition_loop(net->node, topic->name, x->rest.index),
+                                      .id = partition_id_of(topic, x->rest.index),
+                                      .leader_epoch = x->rest.leader_epoch,
+                                      .offset = x->rest.start_offset,
+                                      .end = x->rest.end_offset,
+                                      .max_bytes =
+                                          MIN(PACK_FULL_BYTES - pack_size(c->pack), throttled_piece_bytes(c)),
+                                      .pack = c->pack,
+                                      .done = on_exported};
     x->reader = (struct record_reader){.owner = x->export.owner, .resume = continue_piece};
     loop_post(x->export.owner->loop, &x->call, begin_piece);
 }

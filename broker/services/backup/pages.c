@@ -83,7 +83,8 @@ static enum err write_runs(struct page_writer *w, struct page_scope scope, struc
     return err;
 }
 
-static bool is_worth_cleaning(const struct page_writer *w, const struct run_page *page, const struct runs *runs)
+static bool is_worth_cleaning(const struct page_writer *w, const struct run_page *page,
+                              const struct runs *runs)
 {
     int n_dead = 0;
 

@@ -39,7 +39,7 @@ int64_t series_backlog_bytes(const struct series *s); /* an estimate */
 /* Follows the start of the log. Returns false if it has to begin a new base because the log has lost or changed records. */
 bool series_set_goal(struct series *s, const struct series_goal *goal, struct series_source *source);
 void series_begin_base(struct series *s, struct series_source *source);
-bool series_add_run(struct series *s, const struct run *run); /* false: it doesn't fit */
+bool series_add_run(struct series *s, const struct run *run);         /* false: it doesn't fit */
 bool series_needs_run(const struct series *s, const struct run *run); /* false: the start has passed it */
 /* Returns true, and no longer counts the run, if the series doesn't need it. */
 bool series_drop_run(struct series *s, const struct run *run);

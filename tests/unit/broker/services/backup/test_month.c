@@ -20,11 +20,10 @@ enum { UPLOAD_BYTES_PER_S = 100 << 20 };
 
 static const struct workload {
     const char *name;
-    int tables_per_ten;       /* topics that are compacted to a day's records */
-    int quiet_per_ten;        /* topics that get one record for each point, and keep it for ever */
-    int segments_per_week;    /* retention deletes whole segments; 0: single records */
-} WORKLOADS[] = {{"a week's retention", 0, 0, 0},
-                 {"with tables, quiet topics and segments", 1, 1, 4}};
+    int tables_per_ten;    /* topics that are compacted to a day's records */
+    int quiet_per_ten;     /* topics that get one record for each point, and keep it for ever */
+    int segments_per_week; /* retention deletes whole segments; 0: single records */
+} WORKLOADS[] = {{"a week's retention", 0, 0, 0}, {"with tables, quiet topics and segments", 1, 1, 4}};
 
 static struct {
     const struct workload *load;

@@ -151,7 +151,8 @@ def test_a_name_that_is_freed_after_the_plan_gets_the_old_settings(start_cluster
 def test_what_was_stored_is_loaded(start_cluster, bucket):
     """The new cluster would refuse a request for these settings, and for this batch. A group is beyond the end of its topic."""
     old = start_cluster(*QUICK, *ALONE, "message.max.bytes=100000", nodes=1)
-    new = start_cluster(*QUICK, *ALONE, "message.max.bytes=1000", "group.consumer.max.session.timeout.ms=50000", nodes=1)
+    new = start_cluster(*QUICK, *ALONE, "message.max.bytes=1000", "log.retention.hours=48",
+                        "group.consumer.max.session.timeout.ms=50000", nodes=1)
     old.weir("features upgrade --feature weir.version=2 --yes")
     clients.create_topic(old, "t", config={"remote.storage.enable": "true", "local.retention.ms": "259200000"})
     write(old, "t", ["1".ljust(5000)])

@@ -138,7 +138,8 @@ static void show_status(struct comparison *x)
     row_str(r, "unreadable", s->roots_err ? s->roots_why : NULL);
     row_print(r, "Folder:          {folder}\nHold:            {hold|none}\nRestore points:  {points} "
                  "({expiredPoints} expired)\n");
-    if (s->n_older > 0)
+    if (s->n_older > 0 &&
+        s->n_older < s->points.n) /* otherwise the image may only be older than the newest point */
         row_print(r, "Older lineages:  {pointsOfOlderLineages} of these points, which never expire; see "
                      "`weir backup list`\n");
     add_amount(x->t, "all", s->all, "Objects:         {objects} ({bytes})\n");

@@ -2,9 +2,12 @@
 #include "broker/services/backup/sweeper.h"
 #include "base/text/text.h"
 #include "broker/node/bucket_health.h"
+#include "broker/peer/channel.h"
+#include "broker/services/backup/cut.h"
 #include "broker/services/backup/fresh_image.h"
 #include "broker/services/backup/owner.h"
 #include "bucket/sweep/sweep.h"
+#include "proto/schema/BackupCut.h"
 #include <sys/param.h>
 
 enum {
@@ -15,6 +18,7 @@ enum {
 
 struct sweeper {
     struct serving_loop *serving;
+    struct channel *channel;
     struct pool_queue queue;
     struct timer timer;
     struct msg *stop;
@@ -32,6 +36,7 @@ struct sweeper {
     struct bucket_call call;
     struct sweep sweep;
     enum err err;
+    struct node_call notice; /* of lost tiered objects */
 };
 
 static void wake_after(struct sweeper *s, int64_t ms)
@@ -69,6 +74,52 @@ static void end_round(struct sweeper *s)
                           hurries ? SHORT_PAUSE_MS : PAUSE_MAX_MS));
 }
 
+static void notify_broker_after(struct sweeper *s, int32_t last, const struct BackupCutRequest *in);
+
+static void on_broker_notified(struct node_call *call)
+{
+    notify_broker_after(container_of(call, struct sweeper, notice), call->to.node, call->in);
+}
+
+/* After the last broker the round ends. The next round repeats a notice that has failed. */
+static void notify_broker_after(struct sweeper *s, int32_t last, const struct BackupCutRequest *in)
+{
+    struct image_brokers brokers = image_brokers_all(s->serving->image);
+    const struct image_broker *b = image_brokers_next(&brokers);
+
+    while (b && (b->reg.fenced || b->reg.id <= last))
+        b = image_brokers_next(&brokers);
+    if (!b || atomic_load(&s->canceled)) {
+        end_round(s);
+        return;
+    }
+    s->notice = (struct node_call){.to = to_node(b->reg.id),
+                                   .api_key = API_BackupCut,
+                                   .only_to_weir = true,
+                                   .as_broker = true,
+                                   .in = in,
+                                   .arena = &s->sweep.arena,
+                                   .done = on_broker_notified};
+    channel_send(s->channel, &s->notice);
+}
+
+/* Replicas upload lost tiered objects again when a survey names their partition. While the backup is off, no other survey comes. */
+static void announce_lost_tiers(struct sweeper *s)
+{
+    const struct backup_damage *damage = &s->sweep.damage;
+    struct BackupCutRequest *in = proto_new(&BackupCutRequest_type, &s->sweep.arena, 1);
+
+    in->attempt = 1;
+    in->step = CUT_SURVEY;
+    PROTO_ARRAY_NEW(&s->sweep.arena, BackupCutRequest_LostTier, in->lost_tiers, damage->tiers.n);
+    for (int i = 0; i < damage->tiers.n; i++)
+        in->lost_tiers.v[i] =
+            (struct BackupCutRequest_LostTier){damage->tiers.v[i].topic, damage->tiers.v[i].index};
+    if (!atomic_load(&s->canceled))
+        report_round(s);
+    notify_broker_after(s, -1, in);
+}
+
 static void run_step(struct pool_job *job)
 {
     struct sweeper *s = container_of(job, struct sweeper, job);
@@ -84,6 +135,10 @@ static void on_step_done(struct msg *call)
     struct sweeper *s = container_of(call, struct sweeper, job.call);
 
     slot_release(&s->serving->net->slot, s->held);
+    if (s->step == CONCLUDING && s->sweep.settings.interval_ms == 0 && s->sweep.damage.tiers.n > 0) {
+        announce_lost_tiers(s);
+        return;
+    }
     if (s->err || s->step == CONCLUDING || s->sweep.hold[0] || atomic_load(&s->canceled)) {
         end_round(s);
         return;
@@ -189,6 +244,7 @@ struct sweeper *sweeper_new(struct serving_loop *serving)
         return NULL;
     struct sweeper *s = heap_alloc(serving->node->heap, sizeof(*s));
     s->serving = serving;
+    s->channel = channel_to_brokers(serving->net, "sweeper");
     s->timer.fire = on_timer;
     pool_queue_init(&s->queue, serving->node->pool, 1);
     return s;
@@ -196,10 +252,14 @@ struct sweeper *sweeper_new(struct serving_loop *serving)
 
 void sweeper_stop(struct sweeper *s, struct msg *call)
 {
+    struct call_group *stops = call_group_new(s->serving->node->heap, s->serving->loop, call);
+
     resign(s);
-    s->stop = call;
+    s->stop = call_group_add(stops, NULL);
     if (s->step == IDLE)
-        loop_return(call);
+        loop_return(s->stop);
+    channel_stop(s->channel, call_group_add(stops, NULL));
+    call_group_close(stops);
 }
 
 void sweeper_drop(struct sweeper *s)

@@ -73,7 +73,7 @@ static void set(struct world *w, const char *name, const char *value)
     three_nodes_run(&w->nodes, SETTLE_MS);
 }
 
-static void begin(struct world *w, int replicas)
+static void begin_with(struct world *w, int replicas, const char *setting)
 {
     const char *const settings[] = {S3_SERVER_SETTINGS,
                                     "backup.interval.ms=0",
@@ -81,13 +81,14 @@ static void begin(struct world *w, int replicas)
                                     "log.retention.check.interval.ms=200",
                                     "log.message.timestamp.type=LogAppendTime",
                                     "log.flush.offset.checkpoint.interval.ms=300",
-                                    "min.insync.replicas=1"};
+                                    "min.insync.replicas=1",
+                                    setting};
     struct UpdateFeaturesRequest_FeatureUpdateKey level = {
         .feature = SLICE(FEATURE_WEIR), .max_version_level = WEIR_VERSION_TIERS, .upgrade_type = 1};
     struct UpdateFeaturesRequest *in;
 
     *w = (struct world){0};
-    three_nodes_init_with(&w->nodes, 1, settings, sizeof(settings) / sizeof(*settings));
+    three_nodes_init_with(&w->nodes, 1, settings, sizeof(settings) / sizeof(*settings) - !setting);
     w->server = s3_server_new(w->nodes.sim);
     in = wire_in(&w->nodes.requests[0], API_UpdateFeatures);
     in->feature_updates.v = &level;
@@ -97,6 +98,11 @@ static void begin(struct world *w, int replicas)
     set(w, SETTING_TIERED, "true");
     produce(w, 0, BATCHES);
     CHECK_EQ(partition_tier(replica(w, 0))->end, TIERED);
+}
+
+static void begin(struct world *w, int replicas)
+{
+    begin_with(w, replicas, NULL);
 }
 
 static void end(struct world *w)
@@ -781,5 +787,18 @@ TEST(local_tier, recheck_heals_and_is_cheap_to_repeat)
     s3_server_watch(w.server, count_request, &requests);
     recheck_on_its_loop(&w);
     CHECK_EQ(requests, 0);
+    end(&w);
+}
+
+/* A loss that a sweep finds heals although the backup is off, whose survey would otherwise tell the replicas. */
+TEST(local_tier, sweep_heals_without_the_backup)
+{
+    char key[KEY_MAX];
+    struct world w;
+
+    begin_with(&w, 1, "bucket.grace.ms=4000");
+    s3_server_remove(w.server, find_pack(&w, PER_RUN, key));
+    three_nodes_run(&w.nodes, SETTLE_MS);
+    CHECK(s3_server_find(w.server, key));
     end(&w);
 }

@@ -14,6 +14,12 @@ static int64_t now_ns(const struct bucket_judge *j)
     return sim_now(j->history->s);
 }
 
+/* It may be archived or hidden. */
+static bool is_stored(const struct bucket_judge *j, const struct stored_object *o)
+{
+    return s3_server_find(j->server, o->key);
+}
+
 /* change: 1 for a new root, -1 for one that goes. */
 static void count_needs(struct bucket_judge *j, const struct stored_root *root, int change)
 {
@@ -245,13 +251,15 @@ static void spare_if_harmed(struct bucket_judge *j, struct judged_point *p)
     count_needs(j, &p->root, -1);
     for (int i = 0; i < p->root.objects.n; i++) {
         p->root.objects.v[i]->is_cut_off = true;
-        p->root.objects.v[i]->unconfirmed_needs += s3_server_find(j->server, p->object->key) != NULL;
+        p->root.objects.v[i]->unconfirmed_needs += is_stored(j, p->object);
     }
 }
 
 /* A sweep looks at the objects that points lead to. So the harm to an object counts from the first point with that object. */
 static void note_objects_of_point(struct bucket_judge *j, const struct judged_point *p)
 {
+    if (p->object->harmed_ns) /* before its receipt came */
+        j->harmed_ns = MAX(j->harmed_ns, now_ns(j));
     for (int i = 0; i < p->root.objects.n; i++) {
         struct stored_object *o = p->root.objects.v[i];
 
@@ -339,7 +347,7 @@ static void on_put(struct bucket_judge *j, int node, struct stored_object *o, st
 
     if (point && point->removed_ns == NEVER && !point->receipt) {
         point->receipt = o;
-        count_unconfirmed_needs(j, point, -1);
+        count_unconfirmed_needs(j, point, -is_stored(j, point));
         add_point(j, point);
     }
 }
@@ -359,7 +367,7 @@ static void on_expiry(struct bucket_judge *j, int node, struct judged_point *p)
     if (p->is_root)
         count_needs(j, &p->root, -1);
     for (int i = 0; i < p->root.objects.n && !p->is_root; i++) {
-        p->root.objects.v[i]->unconfirmed_needs--;
+        p->root.objects.v[i]->unconfirmed_needs -= is_stored(j, p->object);
         p->root.objects.v[i]->spared_ns = now_ns(j);
     }
     p->is_root = false;
@@ -374,7 +382,7 @@ static void on_removal(struct bucket_judge *j, int node, struct stored_object *o
         DEMAND(h, "points", o->needs == 0, "node %d removes %s, which %s of the earlier cluster needs", node,
                o->key, o->needed_by);
     } else if (o->kind == STORED_POINT && !o->receipt) {
-        count_unconfirmed_needs(j, o, -1);
+        count_unconfirmed_needs(j, o, -is_stored(j, o));
     } else if (o->kind == STORED_POINT) {
         on_expiry(j, node, find_point(j, o));
     } else if (o->kind != STORED_DRAFT) { /* it has no records, and nothing refers to it */
@@ -439,7 +447,7 @@ static void on_request(void *arg, int node, enum s3_action action, const char *k
 
 static bool is_garbage(const struct bucket_judge *j, const struct stored_object *o, int64_t since_ns)
 {
-    if (o->is_inherited || (o->harmed_ns && !s3_server_find(j->server, o->key)))
+    if (o->is_inherited || (o->harmed_ns && !is_stored(j, o)))
         return false;
     if (o->kind != STORED_POINT)
         return o->needs + o->unconfirmed_needs == 0 && MAX(o->needed_ns, o->spared_ns) <= since_ns;
@@ -471,7 +479,7 @@ void bucket_judge_note_harm(struct bucket_judge *j, int64_t until_ns)
         history_tell(j->history, "points", "HARM to %s, which %s needs", o->key,
                      o->needs ? o->needed_by : "no root");
         o->harmed_ns = now_ns(j);
-        if (o->kind == STORED_POINT && !o->receipt && !s3_server_find(j->server, o->key))
+        if (o->kind == STORED_POINT && !o->receipt && !is_stored(j, o))
             count_unconfirmed_needs(j, o, -1);
         tally_add(TALLY_bucket_needed_objects_harmed, o->needs > 0);
     }
@@ -492,11 +500,11 @@ void bucket_judge_inherit(struct bucket_judge *j, const struct bucket_judge *ear
     }
     for (const struct judged_point *p = earlier->points.v; p < earlier->points.v + earlier->points.n; p++) {
         struct stored_root root = {.name = p->root.name};
-        bool is_whole = s3_server_find(j->server, p->object->key);
+        bool is_whole = is_stored(j, p->object);
 
         *vector_add(&j->history->arena, &root.objects) = stored_object_named(&j->objects, p->object->key);
         for (int i = 0; i < p->root.objects.n && is_whole; i++) {
-            is_whole = s3_server_find(j->server, p->root.objects.v[i]->key);
+            is_whole = is_stored(j, p->root.objects.v[i]);
             *vector_add(&j->history->arena, &root.objects) =
                 stored_object_named(&j->objects, p->root.objects.v[i]->key);
         }

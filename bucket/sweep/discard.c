@@ -108,7 +108,8 @@ static bool is_discarded(const struct planner *p, const struct image *names, str
     return !t || slice_eq(t->name, p->name);
 }
 
-/* For a draft, `point` is the newest point, or NULL. */
+/* For a draft, `point_id` is the newest point, or NULL. The draft must be newer than that point: an older draft may have a topic that the
+ * newest point lacks, and that the points in between can restore. */
 static enum err count_root(struct planner *p, const struct object_id *id, const struct object_id *point_id)
 {
     struct restore_point root, point;
@@ -144,8 +145,9 @@ static enum err count_roots(struct planner *p)
     if ((err = drafts_list(p->call, p->arena, &drafts)) || (err = points_list(p->call, p->arena, &points)) ||
         (err = points_find_topic(p->call, &points, p->name, &found)))
         return err;
-    if (drafts.n > 0)
-        err = count_root(p, &drafts.v[drafts.n - 1], points.n > 0 ? &points.v[points.n - 1] : NULL);
+    const struct object_id *newest = points.n > 0 ? &points.v[points.n - 1] : NULL;
+    if (drafts.n > 0 && (!newest || point_ids_compare(&drafts.v[drafts.n - 1], newest) > 0))
+        err = count_root(p, &drafts.v[drafts.n - 1], newest);
     const int last = found.newest >= 0 ? found.newest : found.n_unknown - 1;
     for (int at = last; at >= 0 && !err; at -= last / POINTS_SAMPLED + 1)
         err = count_root(p, &points.v[at], &points.v[at]);

@@ -617,6 +617,24 @@ BUCKET_TEST(backup_attempt, discards_only_what_no_other_topic_needs)
     end_owner();
 }
 
+/* A draft stays until the next sweep, also if points follow it. Those points can restore a topic that it has, and that was deleted since. */
+BUCKET_TEST(backup_attempt, discards_no_other_deleted_topic)
+{
+    struct discard d;
+
+    add_topic("deleted-by-mistake", 1, 20);
+    x.marks[0].bytes = (int64_t)1 << 40;
+    x.copy_max = 10;
+    CHECK_EQ(run_attempt(), ATTEMPT_CATCHING_UP);
+    x.copy_max = 0;
+    expect_point();
+    delete_last_topic();
+    expect_point();
+    CHECK_OK(discard_plan(&w.call, w.image, SLICE("other"), &w.arena, &d));
+    CHECK_EQ(d.packs.n, 0);
+    end_owner();
+}
+
 static enum err sweep_once(struct sweep_watch *watch)
 {
     enum err err = E_OK;

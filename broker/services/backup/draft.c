@@ -3,7 +3,6 @@
 #include "base/text/text.h"
 #include "base/trace.h"
 #include "broker/services/backup/pages.h"
-#include "bucket/sweep/damage.h"
 #include "bucket/sweep/history.h"
 #include "config/topic_config.h"
 #include "metadata/kinds/tiers.h"
@@ -80,6 +79,7 @@ static void follow_topic(struct draft *d, int n_sorted, const struct published *
         e->step = step;
         e->lifetime = lifetime;
         e->keeps_records = keeps_records;
+        e->lost_tier_end = 0;
     }
 }
 
@@ -94,6 +94,12 @@ void draft_follow_image(struct draft *d, const struct published *p)
             follow_topic(d, n_sorted, p, t);
     if (d->entries.n > n_sorted)
         qsort(d->entries.v, (size_t)d->entries.n, sizeof(*d->entries.v), compare_entries);
+    for (int i = 0; i < d->lost_tiers.n; i++) {
+        struct draft_entry *e = draft_find(d, d->lost_tiers.v[i].topic, d->lost_tiers.v[i].index);
+
+        if (e)
+            e->lost_tier_end = d->lost_tiers.v[i].end;
+    }
 }
 
 bool draft_entry_lacks_tiered_records(const struct draft_entry *e, const struct image *image)
@@ -148,14 +154,9 @@ static void heed_damage(struct draft *d, struct bucket_call *c, const struct bac
     if (n > 0)
         TRACE(bucket_io(c->bucket), backup_lost_objects, n, (int)damage->why.len,
               (const char *)damage->why.p);
-    for (int i = 0; i < d->entries.n; i++)
-        d->entries.v[i].lost_tier_end = 0;
-    for (const struct lost_tier *t = damage->tiers.v; t && t < damage->tiers.v + damage->tiers.n; t++) {
-        struct draft_entry *e = draft_find(d, t->topic, t->index);
-
-        if (e)
-            e->lost_tier_end = t->end;
-    }
+    d->lost_tiers.n = 0;
+    for (int i = 0; i < damage->tiers.n; i++)
+        *vector_add(d->heap, &d->lost_tiers) = damage->tiers.v[i];
 }
 
 /* No point can be published over a lost page, so the draft doesn't wait for the next sweep to say which series had runs there. */
@@ -183,6 +184,7 @@ void draft_close(struct draft *d)
     vector_drop(d->heap, &d->pages);
     vector_drop(d->heap, &d->snapshot);
     vector_drop(d->heap, &d->new_runs);
+    vector_drop(d->heap, &d->lost_tiers);
     vector_drop(d->heap, &d->names);
     *d = (struct draft){.heap = d->heap, .n_page_failures = d->n_page_failures};
 }

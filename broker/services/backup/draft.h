@@ -10,6 +10,7 @@
 #include "broker/node/bucket_health.h"
 #include "broker/services/backup/cut.h"
 #include "broker/services/backup/series.h"
+#include "bucket/sweep/damage.h"
 
 struct draft_entry {
     struct series series;
@@ -38,6 +39,7 @@ struct draft {
     struct runs new_runs;
     struct snapshot_parts snapshot;
     uint64_t snapshot_hash;
+    VECTOR(struct lost_tier) lost_tiers; /* by the last audit; draft_follow_image() tells the entries */
     /* What each point hands on to the next. */
     uint32_t lineage;
     struct object_id last_complete; /* no object: the lineage has no complete point */

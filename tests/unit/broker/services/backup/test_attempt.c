@@ -708,6 +708,17 @@ BUCKET_TEST(backup_attempt, calls_no_point_complete_without_its_tiered_records)
     end_owner();
 }
 
+/* A backup that begins anew, as after a change of backup.generation, can't bring a tiered object back. */
+BUCKET_TEST(backup_attempt, calls_no_first_point_complete_without_its_tiered_records)
+{
+    add_topic("tiered", 1, 10);
+    const struct object_id pack = add_tier().runs[1].index.id;
+    s3_server_remove(w.server, key_of(&pack));
+    CHECK_EQ(sweep_once(&(struct sweep_watch){0}), E_NOENT);
+    expect_partial_point("lost some of its tiered records");
+    end_owner();
+}
+
 /* An empty cluster with the id of a burnt one begins a new lineage, and claims no point of the old one. An election begins none. */
 BUCKET_TEST(backup_attempt, begins_a_lineage_after_a_fork)
 {

@@ -285,10 +285,14 @@ static enum err examine_folder(struct sweep *s, const struct image *image, bool 
 
 /* ---- a round ---- */
 
+static uint32_t cluster_of(const struct sweep *s, const struct image *image)
+{
+    return object_stamp_now(io_of(s), s->cluster_id, image).cluster;
+}
+
 static enum err read_state(struct sweep *s, const struct image *image)
 {
-    return sweep_state_read(s->call, object_stamp_now(io_of(s), s->cluster_id, image).cluster, &s->arena,
-                            &s->state);
+    return sweep_state_read(s->call, cluster_of(s, image), &s->arena, &s->state);
 }
 
 static void watch_state(struct sweep *s)
@@ -305,13 +309,20 @@ static bool is_audit_due(const struct sweep *s)
     return n > 0 && (!s->had_damage || (n & (n - 1)) == 0);
 }
 
+/* A hold stops the clock and the sweeps, but not the audits of known damage: points may be partial until an audit ends that damage. */
 static enum err survey(struct sweep *s, const struct image *image)
 {
     struct sweep_state *state = &s->state;
     enum err err;
 
-    if ((err = sweep_read_hold(s->call, s->hold)) || s->hold[0] || (err = read_state(s, image)) ||
-        (err = damage_read(s->call, state->cluster, &s->arena, &s->damage)))
+    if ((err = sweep_read_hold(s->call, s->hold)) ||
+        (err = damage_read(s->call, cluster_of(s, image), &s->arena, &s->damage)))
+        return err;
+    s->had_damage = s->damage.why.len > 0;
+    s->watch->n_damaged_rounds += s->had_damage;
+    if (s->hold[0])
+        return is_audit_due(s) ? read_state(s, image) ?: examine_folder(s, image, false) : E_OK;
+    if ((err = read_state(s, image)))
         return err;
     const bool is_watched = state->version && state->version == s->watch->version;
     const bool is_new_epoch = note_image(s, image);
@@ -324,8 +335,6 @@ static enum err survey(struct sweep *s, const struct image *image)
     s->has_news = is_watched || is_new_epoch;
     s->is_due =
         is_watched && state->waited_ms >= s->settings.grace_ms / SWEEPS_PER_GRACE && !is_restoring(image);
-    s->had_damage = s->damage.why.len > 0;
-    s->watch->n_damaged_rounds += s->had_damage;
     if (s->is_due || is_audit_due(s))
         return examine_folder(s, image, s->is_due);
     if (s->had_damage)

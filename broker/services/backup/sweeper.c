@@ -139,7 +139,8 @@ static void on_step_done(struct msg *call)
         announce_lost_tiers(s);
         return;
     }
-    if (s->err || s->step == CONCLUDING || s->sweep.hold[0] || atomic_load(&s->canceled)) {
+    if (s->err || s->step == CONCLUDING || (s->sweep.hold[0] && !s->sweep.is_audited) ||
+        atomic_load(&s->canceled)) {
         end_round(s);
         return;
     }

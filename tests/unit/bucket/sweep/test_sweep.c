@@ -293,6 +293,23 @@ BUCKET_TEST(bucket_sweep, takes_an_archived_pack_for_lost)
     CHECK(!run_round(&watch) && !damage_read(&w.call, stamp().cluster, &w.arena, &damage) && !damage.why.len);
 }
 
+/* Points are partial while a tiered object is noted as lost. So the note ends when the object is back, also during a hold. */
+BUCKET_TEST(bucket_sweep, ends_damage_during_a_hold)
+{
+    const struct sample s = sample_objects();
+    struct backup_damage damage;
+
+    create_topic();
+    set_tier(&s.catalog_ref, 4);
+    s3_server_archive(w.server, key_of(&s.runs[0].index.id), true);
+    CHECK_EQ(sweep_times(1), E_NOENT);
+    CHECK_OK(sweep_hold(&w.call, "by hand"));
+    s3_server_archive(w.server, key_of(&s.runs[0].index.id), false);
+    CHECK(!sweep_times(MANY) && !damage_read(&w.call, stamp().cluster, &w.arena, &damage));
+    CHECK_EQ(damage.tiers.n, 0);
+    CHECK(is_held() && exists(s.runs[2].index.id));
+}
+
 /* The point that the brokers report may itself be lost. */
 BUCKET_TEST(bucket_sweep, misses_the_reported_point)
 {

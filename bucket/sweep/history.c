@@ -70,6 +70,16 @@ const char *history_find_break(const struct history *h, struct arena *a)
     return NULL;
 }
 
+bool history_admits(const struct history *h, struct arena *a, struct epoch_span span)
+{
+    struct history with = {0};
+
+    for (int i = 0; i < h->n; i++)
+        *vector_add(a, &with) = h->v[i];
+    history_add(&with, a, span);
+    return !history_find_break(&with, a);
+}
+
 bool history_is_ahead_of(const struct history *h, const struct image *image)
 {
     for (int i = 0; i < h->n; i++)

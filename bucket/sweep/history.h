@@ -34,6 +34,8 @@ bool history_add(struct history *h, struct arena *a, struct epoch_span span);
 bool history_covers(const struct history *h, struct epoch_span span);
 /* Of rules 1 to 3, as a clause; NULL: none. */
 const char *history_find_break(const struct history *h, struct arena *a);
+/* False if the history would have a break with this span. */
+bool history_admits(const struct history *h, struct arena *a, struct epoch_span span);
 bool history_is_ahead_of(const struct history *h, const struct image *image); /* rule 4 */
 /* False if rule 1, 2 or 4 shows that this stamp is of another history than the image. The image must be newer than the stamp's object. */
 bool stamp_fits_image(struct object_stamp stamp, const struct image *image);

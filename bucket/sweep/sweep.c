@@ -93,7 +93,8 @@ static enum err read_lineage(struct sweep *s, const struct image *image)
     const struct object_id *newest = &s->points.v[s->points.n - 1];
     struct restore_point point;
     const enum err err = point_read(s->call, newest, &s->arena, &point);
-    const bool is_known = !err && stamp_fits_image(newest->stamp, image);
+    const bool is_known = !err && stamp_fits_image(newest->stamp, image) &&
+                          history_admits(&s->state.history, &s->arena, span_of_stamp(newest->stamp));
 
     s->last_complete = point_is_partial(&point) ? point.last_complete : *newest;
     while (s->n_older < s->points.n && (!is_known || point_number(&s->points.v[s->n_older]) < point.lineage))

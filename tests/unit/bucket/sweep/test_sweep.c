@@ -278,6 +278,21 @@ BUCKET_TEST(bucket_sweep, expires_nothing_of_an_older_lineage)
     CHECK(exists(oldest) && exists(old.point.id) && exists(old.runs[2].index.id));
 }
 
+/* A new cluster without a backup writes no point that would begin its lineage. In time its metadata passes that of the old cluster. */
+BUCKET_TEST(bucket_sweep, remembers_a_fork_without_a_point)
+{
+    struct sample old = sample_objects();
+
+    settings.retention_ms = QUARTER_MS;
+    settings.interval_ms = 0;
+    CHECK_OK(point_write(&w.call, &old.point, INT64_MAX));
+    w.image->opening.ms++;
+    release();
+    w.image->opening = (struct epoch_opening){++w.image->epoch, ++w.image->offset, 77};
+    CHECK(!sweep_times(MANY) && !is_held());
+    CHECK(exists(old.point.id) && exists(old.runs[2].index.id));
+}
+
 /* An archived pack can't be restored, although it is listed. The writer learns which series has lost it, until no point needs it. */
 BUCKET_TEST(bucket_sweep, takes_an_archived_pack_for_lost)
 {

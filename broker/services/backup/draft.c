@@ -206,7 +206,7 @@ static enum err read_newest(struct bucket_call *c, const struct object_id *v, in
 
 static void continue_base(struct draft *d, const struct restore_point *base)
 {
-    d->is_broken = base->receipt.is_broken;
+    d->is_broken |= base->receipt.is_broken;
     d->renewal_credit = base->receipt.renewal_credit;
     d->names.known_from = base->receipt.names.known_from;
     for (int i = 0; i < base->receipt.names.n; i++)
@@ -221,11 +221,32 @@ static void continue_base(struct draft *d, const struct restore_point *base)
         *vector_add(d->heap, &d->pages) = base->pages.v[i];
 }
 
+/* The points after `readable` can't be read now. One may be the last complete point, which must not expire. Their receipts tell. */
+static enum err heed_unreadable_points(struct draft *d, struct bucket_call *c, const struct point_ids *points,
+                                       const struct object_id *readable)
+{
+    struct point_summary summary;
+
+    for (int i = points->n;
+         i-- > 0 && !object_id_eq(&points->v[i], readable) && point_number(&points->v[i]) >= d->lineage;) {
+        const enum err err = point_read_summary(c, &points->v[i], &summary);
+
+        if (err)
+            return err;
+        d->lineage = MIN(MAX(d->lineage, summary.lineage), point_number(&points->v[i]));
+        if (summary.is_known && !summary.is_partial) {
+            d->last_complete = points->v[i];
+            d->is_broken = true;
+            break;
+        }
+    }
+    return E_OK;
+}
+
 static enum err find_base(struct draft *d, struct bucket_call *c, struct arena *a)
 {
     struct restore_point point, draft = {0};
     struct point_ids points, drafts;
-    struct point_summary summary;
     enum err err;
 
     if ((err = drafts_list(c, a, &drafts)) || (err = points_list(c, a, &points)) ||
@@ -235,11 +256,8 @@ static enum err find_base(struct draft *d, struct bucket_call *c, struct arena *
         d->newest = d->newest_point = points.v[points.n - 1];
     d->lineage = point.lineage;
     d->last_complete = point_is_partial(&point) ? point.last_complete : point.id;
-    if (points.n > 0 && !object_id_eq(&point.id, &d->newest_point)) {
-        if ((err = point_read_summary(c, &d->newest_point, &summary)))
-            return err;
-        d->lineage = MIN(MAX(d->lineage, summary.lineage), point_number(&d->newest_point));
-    }
+    if ((err = heed_unreadable_points(d, c, &points, &point.id)))
+        return err;
     if (drafts.n > 0 && (points.n == 0 || point_ids_compare(&drafts.v[drafts.n - 1], &d->newest) > 0)) {
         d->newest = drafts.v[drafts.n - 1];
         if ((err = read_newest(c, &d->newest, 1, a, &draft)))

@@ -1,6 +1,7 @@
 /* The owner of the restore points (broker/services/backup/owner.h), on whole nodes. Node 0 is the owner at first. */
 #include "broker/services/backup/cut.h"
 #include "bucket/format/point.h"
+#include "proto/bigend.h"
 #include "proto/schema/AddOffsetsToTxn.h"
 #include "proto/schema/EndTxn.h"
 #include "proto/schema/FindCoordinator.h"
@@ -126,6 +127,29 @@ TEST(backup_owner, numbers_rise_above_an_unlisted_point)
     }
     sim_pause(w.nodes.sim, OWNER, true);
     CHECK(point_number(await_point(&w, OTHER)) > point_number(&w.points[OWNER]));
+    sim_pause(w.nodes.sim, OWNER, false);
+    end(&w);
+}
+
+/* Partial points name the last complete point even if their owner can't read it. Otherwise that point would expire. */
+TEST(backup_owner, unreadable_point_stays_the_last_complete)
+{
+    char name[BUCKET_NAME_MAX], key[2 * BUCKET_NAME_MAX];
+    uint8_t complete[sizeof(uint64_t)];
+    struct world w;
+
+    begin(&w, NULL);
+    (void)three_nodes_topic(&w.nodes, 1, 1, "retention.ms", "-1");
+    await_point(&w, OWNER);
+    snprintf(key, sizeof(key), WEIR_NODE_CLUSTER_ID "/%s", object_name(await_point(&w, OWNER), name));
+    put_be64(complete, w.points[OWNER].random);
+    three_nodes_run(&w.nodes, 200); /* for the receipt */
+    s3_server_archive(w.server, key, true);
+    sim_pause(w.nodes.sim, OWNER, true); /* so the topic has no leader */
+    await_point(&w, OTHER);              /* this one also names it as the previous point */
+    snprintf(key, sizeof(key), WEIR_NODE_CLUSTER_ID "/%s", object_name(await_point(&w, OTHER), name));
+    const struct slice partial = s3_server_find(w.server, key)->content;
+    CHECK(memmem(partial.p, partial.len, complete, sizeof(complete)));
     sim_pause(w.nodes.sim, OWNER, false);
     end(&w);
 }

@@ -278,30 +278,31 @@ static int spread_lanes(struct lane lanes[BUCKET_JOBS_AT_ONCE], int partitions)
     return n;
 }
 
-static void send_tiers(struct restore *r, struct lane *lanes, int all)
+static void send_tiers(struct restore *r, const struct lane *all, int n_all)
 {
+    const struct lane *lanes[BUCKET_JOBS_AT_ONCE]; /* a lane can't move, because its change points into it */
     struct AlterTierRequest in = {.broker_id = -1};
     const struct AlterTierResponse *out;
     int n = 0;
 
-    for (int i = 0; i < all; i++)
-        if (!has_failed(lanes[i].partition->topic))
-            lanes[n++] = lanes[i];
+    for (int i = 0; i < n_all; i++)
+        if (!has_failed(all[i].partition->topic))
+            lanes[n++] = &all[i];
     arena_reset(&r->scratch);
     PROTO_ARRAY_NEW(&r->scratch, AlterTierRequest_Change, in.changes, n);
     for (int i = 0; i < n; i++) {
-        ASSERT(!r->err && lanes[i].change.catalog.len == OBJECT_REF_BYTES); /* invariant 6 */
-        in.changes.v[i] = lanes[i].change;
+        ASSERT(!r->err && lanes[i]->change.catalog.len == OBJECT_REF_BYTES); /* invariant 6 */
+        in.changes.v[i] = lanes[i]->change;
     }
     out = restore_ask(r, API_AlterTier, &in, E_OK);
     for (int i = 0; out && i < at_most(n, out->results.n); i++) {
         const enum err err = err_of_wire(out->results.v[i]);
 
         if (err && err != E_INVALID_UPDATE_VERSION) /* else an earlier attempt has installed its catalog */
-            restore_fail_topic(r, lanes[i].partition->topic, err,
+            restore_fail_topic(r, lanes[i]->partition->topic, err,
                                "The controller refuses the tiered records of %.*s: %s.",
-                               TEXT(lanes[i].partition->topic->wanted.name), err_text(err));
-        restore_count_bytes(r, lanes[i].partition->tiered_bytes);
+                               TEXT(lanes[i]->partition->topic->wanted.name), err_text(err));
+        restore_count_bytes(r, lanes[i]->partition->tiered_bytes);
     }
 }
 

@@ -1,4 +1,5 @@
 """`weir restore` takes each topic by itself: their order, their failures, and several commands at once."""
+import base64
 import json
 import re
 import subprocess
@@ -7,12 +8,12 @@ import pytest
 from confluent_kafka import TopicPartition
 
 from bucket.buckets import await_point
-from bucket.test_restore import ACLS, ALONE, QUICK, burn_down, commit, committed, numbers, objects_of, write
+from bucket.test_restore import ACLS, ALONE, QUICK, burn_down, commit, committed, numbers, objects_of, read, write
 from harness import clients
 from harness.cleanup import at_end
 from harness.disks import Tmpfs
 from harness.node import WEIR, Node
-from harness.wait import LIMIT
+from harness.wait import LIMIT, until
 from schemas.connections import Client as Registry
 from tools.support import on_terminal
 
@@ -134,6 +135,30 @@ def test_a_topic_that_fails_stops_no_other(start_cluster, bucket):
     result = new.weir("restore --yes --skip-damaged --json", code=1)
     assert re.findall(r"(?m)^ +(\S+): ", result.stderr) == ["taken"]
     assert json.loads(result.stdout.splitlines()[-1])["closedTopics"] == 0 and numbers(new, "lost") == [0, 1, 2]
+
+
+def test_a_tiered_topic_that_fails_leaves_the_others_their_own_records(start_cluster, bucket):
+    """The topics are copied together, in the order of their ids. The first one's packs are cut off."""
+    def topic_id(topic):
+        return base64.urlsafe_b64decode(re.search(r"TopicId: (\S+)", old.weir(f"topics --describe --topic {topic}").stdout)[1] + "==")
+
+    old, new = start_cluster(*QUICK, *ALONE, nodes=1), start_cluster(*QUICK, *ALONE, nodes=1)
+    old.weir("features upgrade --feature weir.version=2 --yes")
+    for topic in "abc":
+        clients.create_topic(old, topic, config={"remote.storage.enable": "true", "local.retention.bytes": "1", "segment.bytes": str(1 << 20)})
+        for _ in range(2):
+            write(old, topic, [topic * 600000])
+    until("the first segments are tiered", lambda: not any((old.nodes[0].data / f"{topic}-0/{0:020}.log").exists() for topic in "abc"))
+    await_point(bucket, old)
+    failing, *others = sorted("abc", key=topic_id)
+    records = [read(old, topic) for topic in others]
+    burn_down(old)
+    for pack in objects_of(bucket, old, "packs"):
+        if {topic for topic in "abc" if topic.encode() * 100 in pack.read_bytes()} == {failing}:
+            pack.write_bytes(pack.read_bytes()[:-100])
+
+    assert opened_topics(new.weir("restore --yes", code=1).stdout) == others
+    assert [read(new, topic) for topic in others] == records
 
 
 def test_a_name_that_is_freed_after_the_plan_gets_the_old_settings(start_cluster, bucket):

@@ -271,7 +271,7 @@ static bool is_overtaken(struct restore *r, enum restore_stage stage)
 /* Each command looks after it has opened its own last topic, so one of them finds that none is closed. */
 static bool end_if_all_are_open(struct restore *r)
 {
-    struct topic_list closed = {0}, missing = {0}, left = {0};
+    struct topic_list closed = {0}, missing = {0}, left = {0}, taken = {0};
 
     r->watched = r->topics;
     if (!restore_update_topics(r))
@@ -283,11 +283,19 @@ static bool end_if_all_are_open(struct restore *r)
             *vector_add(&r->arena, &closed) = t;
         if (t->state != TOPIC_OTHER && !(is_chosen(t) && t->failure))
             *vector_add(&r->arena, t->state == TOPIC_MISSING ? &missing : &left) = t;
+        if (t->state == TOPIC_OTHER && t->err == E_TOPIC_ALREADY_EXISTS && !is_chosen(t))
+            *vector_add(&r->arena, &taken) = t;
     }
     r->plan.closed_topics = closed.n;
     if (missing.n > 0)
         restore_note(r, "These topics were deleted during the restore, or couldn't be created: %s.",
                      restore_list_names(r, &missing));
+    if (taken.n > 0)
+        restore_note(
+            r,
+            "These topics aren't restored, because the cluster has other topics with their names: %s. "
+            "`--topic TOPIC --as NAME --cluster-id %.*s --point %u` restores one under another name.",
+            restore_list_names(r, &taken), TEXT(r->point.cluster_id), point_number(&r->point.id));
     if (left.n > 0)
         restore_note(r,
                      "These topics are still closed: %s. Unless another command is at work on them, run "

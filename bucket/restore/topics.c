@@ -417,7 +417,7 @@ static void choose_topic(struct planner *p, struct restored_topic *t)
         t->is_tiered = r->can_tier && topic_is_tiered(r->image, t->saved->name);
     if (is_to_do && t->lost_object && !t->was_begun)
         restore_fail_topic(r, t, E_NOENT, "%s", t->lost_object);
-    if (is_to_do && !is_chosen(t))
+    if (is_to_do && !is_chosen(t) && t->err != E_TOPIC_ALREADY_EXISTS)
         add_remark(p, t, "These topics aren't chosen, and stay closed");
     t->is_planned = is_to_do && is_chosen(t) && !t->failure;
 }

@@ -161,6 +161,17 @@ def test_a_tiered_topic_that_fails_leaves_the_others_their_own_records(start_clu
     assert [read(new, topic) for topic in others] == records
 
 
+def test_a_command_that_ends_the_restore_names_a_taken_name_that_it_has_not_chosen(start_cluster, bucket):
+    """The command for that topic comes too late, and only learns that the restore has ended."""
+    old, new = start_cluster(*QUICK, *ALONE, nodes=1), start_cluster(*QUICK, *ALONE, nodes=1)
+    fill(old, "taken", "other")
+    await_point(bucket, old)
+    clients.create_topic(new, "taken")
+    output = new.weir("restore --yes --include other").stdout
+    assert "The restore is finished" in output and "stay closed" not in output
+    assert re.search(r"aren't restored, because .*: taken\.", output)
+
+
 def test_a_name_that_is_freed_after_the_plan_gets_the_old_settings(start_cluster, bucket):
     """The plan has said that the topic will fail. The next command fills it."""
     old, new = start_cluster(*QUICK, *ALONE, nodes=1), start_cluster(*QUICK, *ALONE, nodes=1)

@@ -14,7 +14,6 @@
 #include "proto/restore_codes.h"
 #include "proto/schema/CreateTopics.h"
 #include "proto/schema/RestoreMetadata.h"
-#include <math.h>
 
 typedef struct RestoreMetadataRequest request;
 typedef struct RestoreMetadataResponse response;
@@ -64,7 +63,7 @@ static bool is_restorable_record(const struct meta_record *r)
                 r->config.resource_type == CONFIG_CLIENT_METRICS) &&
                r->config.value.p;
     if (r->type == RECORD_QUOTA)
-        return !r->quota.remove && isfinite(r->quota.value) && r->quota.value > 0;
+        return !r->quota.remove;
     return r->type == RECORD_SCRAM ? is_valid_credential(&r->scram) : r->type == RECORD_ACL;
 }
 

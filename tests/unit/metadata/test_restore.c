@@ -3,6 +3,7 @@
 #include "proto/restore_codes.h"
 #include "proto/schema/CreateTopics.h"
 #include "proto/schema/RestoreMetadata.h"
+#include <math.h>
 
 /* Counts the topics that are created until the memory is full. */
 static int fill(struct ctl_world *w, bool restores)
@@ -82,6 +83,18 @@ TEST(restore, a_stored_record_is_loaded)
     ctl_world_stop(&w);
 }
 
+/* Kafka stores these values too. A refusal would keep the restore from ever ending. */
+TEST(restore, a_quota_is_loaded_with_any_value)
+{
+    struct ctl_world w;
+
+    ctl_world_start(&w);
+    CHECK(!send_record(&w, RESTORE_OPENING, quota_of_host("a.example", 0)).error_code);
+    CHECK(!send_record(&w, RESTORE_OPENING, quota_of_host("b.example", INFINITY)).error_code);
+    CHECK(stored_quota(&w, "b.example") == INFINITY);
+    ctl_world_stop(&w);
+}
+
 TEST(restore, no_other_record_gets_into_the_metadata)
 {
     const struct meta_record refused[] = {
@@ -99,7 +112,9 @@ TEST(restore, no_other_record_gets_into_the_metadata)
                    .salt = SLICE(""),
                    .stored_key = SLICE("short"),
                    .server_key = SLICE("short")}},
-        quota_of_host("a.example", 0)};
+        {.type = RECORD_QUOTA,
+         .quota = {
+             .of[QUOTA_USER].how = QUOTA_DEFAULT, .name = SLICE("producer_byte_rate"), .remove = true}}};
     struct ctl_world w;
 
     ctl_world_start(&w);

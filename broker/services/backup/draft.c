@@ -243,6 +243,21 @@ static enum err heed_unreadable_points(struct draft *d, struct bucket_call *c, c
     return E_OK;
 }
 
+/* A list has no checksum. If it has left out the newest point, partial points would name an older one as the last complete point. */
+static enum err check_listed(struct bucket_call *c, const struct point_ids *points)
+{
+    struct object_id id = points->last_receipt;
+
+    if (!id.kind || (points->n > 0 && point_ids_compare(&id, &points->v[points->n - 1]) <= 0))
+        return E_OK;
+    id.kind = OBJECT_POINT;
+    const enum err err = object_check_exists(c, &id);
+    if (!err)
+        return bucket_fail(c, E_IO, "the bucket has restore point %u, but doesn't list it",
+                           point_number(&id));
+    return object_is_lost(err) ? E_OK : err;
+}
+
 static enum err find_base(struct draft *d, struct bucket_call *c, struct arena *a)
 {
     struct restore_point point, draft = {0};
@@ -250,7 +265,7 @@ static enum err find_base(struct draft *d, struct bucket_call *c, struct arena *
     enum err err;
 
     if ((err = drafts_list(c, a, &drafts)) || (err = points_list(c, a, &points)) ||
-        (err = read_newest(c, points.v, points.n, a, &point)))
+        (err = check_listed(c, &points)) || (err = read_newest(c, points.v, points.n, a, &point)))
         return err;
     if (points.n > 0)
         d->newest = d->newest_point = points.v[points.n - 1];

@@ -234,7 +234,7 @@ static enum err heed_unreadable_points(struct draft *d, struct bucket_call *c, c
         if (err)
             return err;
         d->lineage = MIN(MAX(d->lineage, summary.lineage), point_number(&points->v[i]));
-        if (summary.is_known && !summary.is_partial) {
+        if (summary.is_known ? !summary.is_partial : !d->last_complete.kind) { /* in doubt, keep one */
             d->last_complete = points->v[i];
             d->is_broken = true;
             break;

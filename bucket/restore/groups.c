@@ -181,6 +181,23 @@ static void give_up(struct restore *r, struct commit *c, struct refusal why)
     c->n = 0;
 }
 
+/* The old cluster had a higher offset.metadata.max.bytes. Returns false if there is no metadata to leave out. */
+static bool drop_metadata(struct restore *r, struct commit *c)
+{
+    bool had_metadata = false;
+
+    for (int i = 0; i < c->n; i++) {
+        had_metadata |= c->v[i].metadata.len > 0;
+        c->v[i].metadata = SLICE("");
+    }
+    if (had_metadata)
+        restore_note(r,
+                     "The group %.*s gets offsets in %.*s without their metadata, which exceeds "
+                     "offset.metadata.max.bytes.",
+                     TEXT(c->v->group), TEXT(c->v->topic->wanted.name));
+    return had_metadata;
+}
+
 /* Returns the reason for another attempt, if there is one. */
 static struct refusal take_response(struct restore *r, struct commit *c, const struct client_call *call)
 {
@@ -190,7 +207,9 @@ static struct refusal take_response(struct restore *r, struct commit *c, const s
         c->step = FINDING;
         return why;
     }
-    if (why.err) {
+    if (why.err == E_OFFSET_METADATA_TOO_LARGE && drop_metadata(r, c)) {
+        c->step = FETCHING; /* the offsets with short metadata are committed by now */
+    } else if (why.err) {
         give_up(r, c, why);
     } else if (c->step == FINDING) {
         const struct FindCoordinatorResponse *out = call->out;

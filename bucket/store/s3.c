@@ -181,7 +181,8 @@ static bool says_full(int status, const char *refusal)
 {
     const bool limits_requests = status == 429 || status == 503;
 
-    return status == 507 || (strcasestr(refusal, "quota") && !limits_requests);
+    return status == 507 ||
+           (!limits_requests && (strstr(refusal, "QuotaExceeded") || strstr(refusal, "quota is reached")));
 }
 
 /* A 404 alone doesn't prove that an object is missing: a proxy may have sent it. */

@@ -9,11 +9,12 @@ from confluent_kafka import TopicPartition
 
 from bucket.buckets import await_point
 from bucket.test_restore import ACLS, ALONE, QUICK, burn_down, commit, committed, numbers, objects_of, read, write
-from harness import clients
+from harness import clients, wire
 from harness.cleanup import at_end
 from harness.disks import Tmpfs
 from harness.node import WEIR, Node
 from harness.wait import LIMIT, until
+from real import messages
 from schemas.connections import Client as Registry
 from tools.support import on_terminal
 
@@ -260,3 +261,17 @@ def test_a_partial_point_is_restored_only_by_its_number(start_cluster, bucket):
     output = new.weir("restore --yes", "--cluster-id", old.id, "--point", newest).stdout
     assert "part of a transaction" in output and re.search(r"stale, .*: stale-0\.", output)
     assert (numbers(new, "fresh"), numbers(new, "stale"), committed(new, "g", "stale")) == ([1], [0, 1, 2], 3)
+
+
+def test_an_offset_comes_back_without_metadata_that_is_now_too_long(start_cluster, bucket):
+    old = start_cluster(*QUICK, *ALONE, "offset.metadata.max.bytes=9000", nodes=1)
+    fill(old, "t")
+    commit(old, "g", "t", 1)
+    partition = dict(PartitionIndex=0, CommittedOffset=2, CommittedMetadata=b"x" * 9000)
+    with wire.Connection(old.nodes[0].bootstrap) as connection:
+        request = messages.frame("OffsetCommit", 8, dict(GroupId=b"g", GenerationIdOrMemberEpoch=-1, Topics=[dict(Name=b"t", Partitions=[partition])]))
+        assert not messages.errors(messages.response("OffsetCommit", 8, connection.exchange(request)))
+    await_point(bucket, old)
+    new = start_cluster(*QUICK, *ALONE, nodes=1)
+    assert "without their metadata" in " ".join(new.weir("restore --yes").stdout.split())
+    assert committed(new, "g", "t") == 2

@@ -327,6 +327,14 @@ static void delete_points(struct backup_source *s, const struct folder_points *p
         delete_point(s, points);
 }
 
+static bool names_a_time(struct tool *t)
+{
+    const char *text = flag_text(&t->flags, "point");
+
+    return text && !slice_int(SLICE(text), 0, UINT32_MAX, &(int64_t){0}) &&
+           !object_name_parse(text, &(struct object_id){0});
+}
+
 void cmd_backup(struct tool *t)
 {
     const char *word = tool_first_argument(t);
@@ -342,6 +350,9 @@ void cmd_backup(struct tool *t)
         tool_usage(t, "backup needs one of list, verify and delete");
     else if (action == delete_points && flag_given(&t->flags, "point") == flag_given(&t->flags, "lineage"))
         tool_usage(t, "delete needs either --point NUMBER or --lineage NUMBER");
+    else if (action == delete_points &&
+             names_a_time(t)) /* that would mean the last complete point, which may be the only one */
+        tool_usage(t, "delete takes no time; give --point a number from `weir backup list`");
     else if (action != delete_points && flag_given(&t->flags, "lineage"))
         tool_usage(t, "only delete takes --lineage; choose a point of a lineage with --point");
     if (!action || t->ended)

@@ -50,6 +50,7 @@ struct copy {
     bool is_throttled; /* it waits */
     bool has_rest;
     struct timer throttle;
+    int64_t rate;             /* backup.throttled.rate */
     int64_t throttled_until;  /* loop_now() at which the throttled bytes so far are within the rate */
     struct pack_writer *pack; /* that is being filled; NULL: none */
     int n_uploads, n_uploading;
@@ -191,8 +192,7 @@ static void read_on(struct timer *throttle)
 
 static int64_t throttled_rate(const struct copy *c)
 {
-    return c->piece.rest.is_throttled ? config_int(c->request->net->config, C_backup_throttled_rate)
-                                      : INT64_MAX;
+    return c->piece.rest.is_throttled ? c->rate : INT64_MAX;
 }
 
 /* What the rate allows in a quarter of MaxMs. */
@@ -389,6 +389,7 @@ void copy_serve(struct request *r)
     c->request = r;
     c->stamp = object_stamp_now(node->io, node->cluster_id, r->net->image);
     c->deadline = loop_now(r->net->loop) + (int64_t)in->max_ms * NS_PER_MS;
+    c->rate = config_int(r->net->config, C_backup_throttled_rate);
     c->throttled_until = loop_now(r->net->loop);
     c->throttle.fire = read_on;
     list_init(&c->throttle.link);

@@ -2,10 +2,11 @@
  * compressed, so that the summary can be read alone:
  *
  *     receipt  summary, broken 1, renewal credit 8, list of scopes, number from which names are known 4,
- *              list of names
+ *              list of names, list of disks
  *     summary  partial 1, lineage 4, topics 4, partitions 4, stale partitions 4, bytes 8, tiered bytes 8, and a seal of these fields
  *     scope    bits 1, prefix 1. There is one for each page of the point, in the same order
- *     name     XXH3 of the name 8, the lower half of the XXH3 of the topic's id 4, number of the last point 4 */
+ *     name     XXH3 of the name 8, the lower half of the XXH3 of the topic's id 4, number of the last point 4
+ *     disk     the lower half of the XXH3 of a log directory's id 4 */
 #include "bucket/format/receipt.h"
 #include "base/compression/codec.h"
 #include "bucket/format/encoding.h"
@@ -70,6 +71,37 @@ void topic_names_settle(struct topic_names *names, uint32_t point)
     sort_names(names, compare_names);
 }
 
+/* ---- disks ---- */
+
+static int compare_hashes(const void *a, const void *b)
+{
+    return COMPARE(*(const uint32_t *)a, *(const uint32_t *)b);
+}
+
+struct disk_hashes disk_hashes_of(const struct image *image, struct arena *a)
+{
+    struct image_brokers brokers = image_brokers_all(image);
+    struct disk_hashes disks = {0};
+
+    for (const struct image_broker *b; (b = image_brokers_next(&brokers));)
+        for (int i = 0; i < b->reg.dirs.n; i++)
+            *vector_add(a, &disks) =
+                (uint32_t)xxh3_64(slice_of(b->reg.dirs.v[i].b, sizeof(b->reg.dirs.v[i].b)));
+    if (disks.n > 1)
+        qsort(disks.v, (size_t)disks.n, sizeof(*disks.v), compare_hashes);
+    return disks;
+}
+
+bool disks_are_foreign(const struct disk_hashes *disks, const struct image *image, struct arena *a)
+{
+    const struct disk_hashes own = disk_hashes_of(image, a);
+
+    for (int i = 0; i < disks->n && own.n > 0; i++)
+        if (bsearch(&disks->v[i], own.v, (size_t)own.n, sizeof(*own.v), compare_hashes))
+            return false;
+    return disks->n > 0 && own.n > 0;
+}
+
 /* ---- writing ---- */
 
 static void encode_summary(struct bytes *to, const char *name, const struct restore_point *point)
@@ -116,6 +148,9 @@ enum err receipt_write(struct bucket_call *c, const struct restore_point *point)
         encode_int(&b, 4, r->names.v[i].id_hash);
         encode_int(&b, 4, r->names.v[i].last_point);
     }
+    encode_int(&b, 4, r->disks.n);
+    for (int i = 0; i < r->disks.n; i++)
+        encode_int(&b, 4, r->disks.v[i]);
     const enum err err = put_sealed(c, name, &b);
     bytes_drop(&b);
     return err;
@@ -168,6 +203,9 @@ static void decode_receipt(struct decoder *d, void *out)
         r->names.v[i].id_hash = (uint32_t)decode_int(d, 4);
         r->names.v[i].last_point = (uint32_t)decode_int(d, 4);
     }
+    decode_vector(d, &r->disks, 4);
+    for (int i = 0; i < r->disks.n; i++)
+        r->disks.v[i] = (uint32_t)decode_int(d, 4);
 }
 
 /* A reader does without hints that it can't use. */

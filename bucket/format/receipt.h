@@ -36,12 +36,21 @@ struct topic_name topic_name_of(struct slice name, struct uuid id, uint32_t poin
 /* Call it after adding all topics of the point with this number. It sorts the names, and forgets the topics that were deleted first. */
 void topic_names_settle(struct topic_names *names, uint32_t point);
 
+/* The log directories of the cluster's brokers. `weir format` gives each a random id, so a cluster that begins anew has none of them. */
+struct disk_hashes {
+    VECTOR(uint32_t);
+};
+struct disk_hashes disk_hashes_of(const struct image *image, struct arena *a);
+/* True if both have disks, and none in common. */
+bool disks_are_foreign(const struct disk_hashes *disks, const struct image *image, struct arena *a);
+
 struct receipt {
     struct point_summary summary;
     struct topic_names names;
     /* For the writer of the next point. */
     bool is_broken;         /* the last complete point has lost objects */
     int64_t renewal_credit; /* bytes; see broker/services/backup/series.h */
+    struct disk_hashes disks;
 };
 
 struct restore_point;

@@ -92,8 +92,10 @@ static enum err read_lineage(struct sweep *s, const struct image *image)
 {
     const struct object_id *newest = &s->points.v[s->points.n - 1];
     struct restore_point point;
-    const enum err err = point_read(s->call, newest, &s->arena, &point);
+    const enum err err =
+        point_read(s->call, newest, &s->arena, &point) ?: point_read_receipt(s->call, &s->arena, &point);
     const bool is_known = !err && stamp_fits_image(newest->stamp, image) &&
+                          !disks_are_foreign(&point.receipt.disks, image, &s->arena) &&
                           history_admits(&s->state.history, &s->arena, span_of_stamp(newest->stamp));
 
     s->last_complete = point_is_partial(&point) ? point.last_complete : *newest;

@@ -805,7 +805,7 @@ static enum attempt_need begin(struct attempt *a)
     const struct image *image = a->metadata->image;
 
     a->stamp = object_stamp_now(a->node->io, a->node->cluster_id, image);
-    if (draft_open(a->draft, &a->bucket, (int32_t)config_int(a->metadata->config, C_backup_generation),
+    if (draft_open(a->draft, &a->bucket, (int32_t)config_int(a->metadata->config, C_backup_generation), image,
                    a->stamp))
         fail(a, "%s", a->bucket.why);
     if (!a->is_metadata_fresh)

@@ -258,7 +258,7 @@ static enum err check_listed(struct bucket_call *c, const struct point_ids *poin
     return object_is_lost(err) ? E_OK : err;
 }
 
-static enum err find_base(struct draft *d, struct bucket_call *c, struct arena *a)
+static enum err find_base(struct draft *d, struct bucket_call *c, const struct image *image, struct arena *a)
 {
     struct restore_point point, draft = {0};
     struct point_ids points, drafts;
@@ -270,6 +270,7 @@ static enum err find_base(struct draft *d, struct bucket_call *c, struct arena *
     if (points.n > 0)
         d->newest = d->newest_point = points.v[points.n - 1];
     d->lineage = point.lineage;
+    d->has_foreign_disks = disks_are_foreign(&point.receipt.disks, image, a);
     d->last_complete = point_is_partial(&point) ? point.last_complete : point.id;
     if ((err = heed_unreadable_points(d, c, &points, &point.id)))
         return err;
@@ -286,7 +287,8 @@ static enum err find_base(struct draft *d, struct bucket_call *c, struct arena *
     return d->base.kind && d->n_page_failures >= PAGE_FAILURES_MAX ? give_up_lost_pages(d, c, base, a) : E_OK;
 }
 
-enum err draft_open(struct draft *d, struct bucket_call *c, int32_t generation, struct object_stamp now)
+enum err draft_open(struct draft *d, struct bucket_call *c, int32_t generation, const struct image *image,
+                    struct object_stamp now)
 {
     enum err err = d->base.kind && d->generation == generation ? object_check_exists(c, &d->base) : E_NOENT;
     struct backup_damage damage;
@@ -297,7 +299,7 @@ enum err draft_open(struct draft *d, struct bucket_call *c, int32_t generation, 
         draft_close(d);
         d->generation = generation;
         io_random(bucket_io(c->bucket), &d->source.last_id, sizeof(d->source.last_id));
-        if ((err = find_base(d, c, &a)))
+        if ((err = find_base(d, c, image, &a)))
             draft_close(d);
     }
     d->source.now_ms = now.ms;
@@ -307,9 +309,16 @@ enum err draft_open(struct draft *d, struct bucket_call *c, int32_t generation, 
     return err;
 }
 
+/* True if another cluster with this id has written the newest point, or this one before its metadata went back in time. A small cluster
+ * may soon pass the stamp of the one before it, but it has other disks. */
+static bool follows_a_fork(const struct draft *d, const struct image *image)
+{
+    return d->newest_point.kind && (d->has_foreign_disks || !stamp_fits_image(d->newest_point.stamp, image));
+}
+
 struct complete_point draft_complete_point(const struct draft *d, const struct image *image)
 {
-    if (!d->last_complete.kind || !stamp_fits_image(d->newest_point.stamp, image))
+    if (!d->last_complete.kind || follows_a_fork(d, image))
         return (struct complete_point){.state = POINT_UNKNOWN};
     return (struct complete_point){d->is_broken ? POINT_BROKEN : POINT_KNOWN, d->last_complete.stamp.ms,
                                    point_number(&d->last_complete)};
@@ -354,14 +363,15 @@ static struct point_partition save_entry(const struct draft_entry *e, const stru
 
 static struct restore_point make_point(const struct draft *d, const struct publication *p, struct arena *a)
 {
-    struct restore_point point = {
-        .previous = d->newest_point,
-        .cluster_id = SLICE(p->cluster_id),
-        .topic_defaults = topic_defaults_text(p->metadata->config, a),
-        .generation = d->generation,
-        .snapshot = d->snapshot,
-        .pages = {.v = d->pages.v, .n = d->pages.n},
-        .receipt = {.is_broken = d->is_broken, .renewal_credit = d->renewal_credit}};
+    struct restore_point point = {.previous = d->newest_point,
+                                  .cluster_id = SLICE(p->cluster_id),
+                                  .topic_defaults = topic_defaults_text(p->metadata->config, a),
+                                  .generation = d->generation,
+                                  .snapshot = d->snapshot,
+                                  .pages = {.v = d->pages.v, .n = d->pages.n},
+                                  .receipt = {.is_broken = d->is_broken,
+                                              .renewal_credit = d->renewal_credit,
+                                              .disks = disk_hashes_of(p->metadata->image, a)}};
 
     point.partitions.v = arena_alloc(a, (size_t)d->entries.n * sizeof(*point.partitions.v));
     for (int i = 0; i < d->entries.n; i++)
@@ -396,7 +406,7 @@ static void begin_lineage(struct draft *d, struct io *io, uint32_t first_point)
     TRACE(io, backup_new_lineage, point_number(&d->newest_point), first_point);
     d->lineage = first_point;
     d->last_complete = (struct object_id){0};
-    d->is_broken = false;
+    d->is_broken = d->has_foreign_disks = false;
     d->names.n = d->names.known_from = 0;
 }
 
@@ -412,8 +422,7 @@ static enum err write_point(struct draft *d, struct bucket_call *c, const struct
         point.id = point_id_after(io, p->stamp, d->newest.kind ? &d->newest : NULL);
         point.id.kind = p->kind;
         d->base = d->newest = point.id;
-        if (is_point && i == 0 && d->newest_point.kind &&
-            !stamp_fits_image(d->newest_point.stamp, p->metadata->image))
+        if (is_point && i == 0 && follows_a_fork(d, p->metadata->image))
             begin_lineage(d, io, point_number(&point.id));
         if (is_point) {
             point.lineage = d->lineage;

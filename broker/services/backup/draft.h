@@ -42,6 +42,7 @@ struct draft {
     VECTOR(struct lost_tier) lost_tiers; /* by the last audit; draft_follow_image() tells the entries */
     /* What each point hands on to the next. */
     uint32_t lineage;
+    bool has_foreign_disks;         /* the newest point has (bucket/format/receipt.h) */
     struct object_id last_complete; /* no object: the lineage has no complete point */
     bool is_broken;                 /* that point has lost objects, or may have */
     struct topic_names names;
@@ -50,7 +51,8 @@ struct draft {
 
 /* Makes sure that its base still exists, or else continues the newest point or draft that can be read. Begins anew if that has another
  * backup.generation. Then it gives up what the sweeper has found damaged. A draft that is zeroed but for its heap is closed. */
-enum err draft_open(struct draft *d, struct bucket_call *c, int32_t generation, struct object_stamp now);
+enum err draft_open(struct draft *d, struct bucket_call *c, int32_t generation, const struct image *image,
+                    struct object_stamp now);
 void draft_close(struct draft *d); /* forgets what isn't published, and frees all memory */
 /* Of an open draft. `image` tells whether the points in the bucket are this cluster's at all. */
 struct complete_point draft_complete_point(const struct draft *d, const struct image *image);

@@ -143,8 +143,9 @@ enum lifetime lifetime_of(const struct log_config *settings, bool is_tiered)
         return LIFETIME_COMPACTED;
     if (is_tiered) /* a run is needed until its segment is closed */
         ms = MIN(ms, settings->segment_ms);
-    for (int64_t limit = SHORTEST_LIFETIME_MS; ms > limit && lifetime < LIFETIME_UNLIMITED; limit *= 4)
-        lifetime++;
+    for (int64_t limit = SHORTEST_LIFETIME_MS; ms > limit; limit *= 4)
+        if (++lifetime == LIFETIME_COMPACTED)
+            return LIFETIME_UNLIMITED;
     return lifetime;
 }
 
@@ -166,7 +167,7 @@ enum renewal series_renewal(const struct series *s, enum lifetime lifetime, int6
         return RENEWAL_DUE;
     if (p->n_runs > SCATTERED_RUNS * spread && p->n_runs > p->bytes / SCATTERED_RUN_BYTES)
         return RENEWAL_DUE;
-    if (lifetime >= LIFETIME_UNLIMITED && is_old && p->n_runs > p->bytes / SHARING_RUN_BYTES)
+    if (lifetime >= LIFETIME_COMPACTED && is_old && p->n_runs > p->bytes / SHARING_RUN_BYTES)
         return RENEWAL_DUE;
     return RENEWAL_NONE;
 }

@@ -51,8 +51,9 @@ struct point_partition series_join_tier(const struct series *s, const struct ima
  * A pack has runs of many partitions, and stays as long as one of them is needed. So series with similar lifetimes share packs. Their
  * packs then expire as a whole, and a topic that keeps its records for a week is never uploaded again. */
 
-/* The first ones are for up to 3 hours, 12 hours, 2 days, 8 days, 32 days and 128 days. */
-enum lifetime { LIFETIME_SHORTEST, LIFETIME_UNLIMITED = 6, LIFETIME_COMPACTED };
+/* The first ones are for up to 3 hours, 12 hours, 2 days, 8 days, 32 days and 128 days. A leader uploads in this order, and less than a MiB
+ * of runs shares a pack with the next lifetime. So a long-lived run keeps at most that much of shorter-lived ones in the bucket. */
+enum lifetime { LIFETIME_SHORTEST, LIFETIME_COMPACTED = 6, LIFETIME_UNLIMITED };
 enum lifetime lifetime_of(const struct log_config *settings, bool is_tiered);
 
 /* A renewal is a new base that frees enough of the bucket, or of its lists, to be worth its upload. */

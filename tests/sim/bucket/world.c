@@ -90,8 +90,10 @@ static void make_nodes(struct bucket_world *w)
         node->begins_arg = w;
         if (w->has_new_id)
             node->cluster_id = "restored-cluster";
-        if (w->is_restored)
+        if (w->is_restored) {
+            node->disks += 100; /* as with random ids, no disk has the id of one that the first cluster had */
             weir_node_new_disk(node);
+        }
     }
 }
 

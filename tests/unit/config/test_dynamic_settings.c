@@ -185,6 +185,12 @@ static void add_bucket(struct world *w)
     produce(w);
 }
 
+static void produce_for_the_backup(struct world *w)
+{
+    produce(w);
+    await_periodic_work(w);
+}
+
 static void make_tiered(struct world *w)
 {
     struct UpdateFeaturesRequest_FeatureUpdateKey level = {
@@ -342,6 +348,7 @@ static const struct work {
     {"C_log_repair_", replicate, damage_and_scrub, NULL},
     {"C_log_verification_", make_unverified, consume, NULL},
     {"C_log_set_aside_", set_records_aside, await_periodic_work, NULL},
+    {"C_backup_throttled_", add_bucket, produce_for_the_backup, NULL},
     {"_backup_", add_bucket, await_periodic_work, NULL},
     {"C_remote_", make_tiered, tier_and_read, NULL},
     {"_delete_on_disable", make_tiered, try_to_end_tiering, NULL},

@@ -44,7 +44,7 @@ static struct object_ref fixed_ref(enum object_kind kind)
     I4(07) I4(01) "77" ID(05) I4(01) I4(00) I4(01) REF(04)
 #define NO_REF_HEX "00" I8(00) I8(00) I4(00) I4(00) I4(00) I8(00) I4(00) I4(00) I8(00)
 #define GOLDEN_SUMMARY "0200" "01" I4(07) I4(61) I4(01) I4(01) I8(43) I8(62)
-#define GOLDEN_GUIDE "01" I8(63) I4(01) "0403" I4(64) I4(01) I8(65) I4(66) I4(67)
+#define GOLDEN_GUIDE "01" I8(63) I4(01) "0403" I4(64) I4(01) I8(65) I4(66) I4(67) I4(01) I4(68)
 #define GOLDEN_DAMAGE "0100" I4(07) I4(01) I4(01) I8(02) I4(01) ID(02) I4(01) TOPIC_HEX I4(03) I8(04) I4(01) "77"
 /* clang-format on */
 
@@ -107,7 +107,8 @@ BUCKET_TEST(bucket_format, writes_golden_bytes_of_version_2)
                                         {{.n_topics = 0x61, .tiered_bytes = 0x62},
                                          {{&(struct topic_name){0x65, 0x66, 0x67}, 1, 1}, 0x64},
                                          true,
-                                         0x63}};
+                                         0x63,
+                                         {{&(uint32_t){0x68}, 1, 1}}}};
     const struct backup_damage damage = {1,
                                          {&(uint64_t){2}, 1, 1},
                                          {&page.ref.id, 1, 1},

@@ -177,7 +177,7 @@ BUCKET_TEST(bucket_sweep, reads_shared_objects_once)
         write_point_after(&s.point, s.point.id, 1);
     s3_server_watch(w.server, count_gets, &gets);
     CHECK_OK(sweep_times(1));
-    CHECK_EQ(gets, 2 * 403);
+    CHECK_EQ(gets, 2 * 403 + 1); /* and its receipt */
 }
 
 /* While a root is damaged nothing goes. Deleting the damaged point ends that. */

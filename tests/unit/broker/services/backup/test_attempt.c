@@ -738,6 +738,26 @@ BUCKET_TEST(backup_attempt, begins_a_lineage_after_a_fork)
     end_owner();
 }
 
+static void register_leader(uint8_t disk)
+{
+    replay((struct meta_record){
+        RECORD_REGISTER_BROKER,
+        .register_broker = {.id = LEADER, .epoch = disk, .dirs = {&(struct uuid){{disk}}, 1}}});
+}
+
+/* A new cluster whose metadata has already passed the old one's last point is known by its disks. */
+BUCKET_TEST(backup_attempt, begins_a_lineage_on_other_disks)
+{
+    add_topic("t", 1, 10);
+    register_leader(1);
+    for (int i = 0; i < 2; i++, end_owner())
+        CHECK_EQ(expect_point().lineage, 0);
+    register_leader(2);
+    for (int i = 0; i < 2; i++)
+        CHECK_EQ(expect_point().lineage, 3);
+    end_owner();
+}
+
 static void count_gets(void *arg, int node, enum s3_action action, const char *key, struct slice content)
 {
     *(int *)arg += action == S3_GET;

@@ -336,7 +336,7 @@ TEST_LONG_EACH(backup_month, uploads_and_keeps_little_more_than_the_records, WOR
     if (size)
         alarm(0); /* the runner would take its minutes for a hang */
     x.load = row;
-    x.n_partitions = size ? atoi(size) : 10;
+    x.n_partitions = size ? atoi(size) : 20;
     x.interval_ms = size ? MINUTE_MS : 60 * MINUTE_MS;
     with_bucket(play_month);
 }

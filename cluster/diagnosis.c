@@ -888,6 +888,19 @@ static bool add_brokers_without_bucket(struct examination *x)
     return s.n > 0;
 }
 
+/* The running broker with the lowest id writes the points. */
+static const char *explain_lack_of_points(struct examination *x)
+{
+    const struct view_broker *b = x->view->brokers, *end = b + x->view->n_brokers;
+
+    while (b < end && b->fenced)
+        b++;
+    if (b == end || !b->bucket || b->bucket->point_interval_ms > 0)
+        return "records are still being uploaded";
+    return arena_printf(x->arena, "broker %d should write the points, but has %s", b->id,
+                        b->lacks_bucket ? "no bucket.url" : "backup.interval.ms=0, unlike the others");
+}
+
 static void backup_check(struct examination *x)
 {
     const struct NodeStatusResponse_BucketStatus *b = view_backup(x->view);
@@ -900,9 +913,7 @@ static void backup_check(struct examination *x)
     const bool is_given_up = b->point_problem.len > 0;
     const struct values values = {1, text_of_duration(x->arena, b->point_age_ms / 1000),
                                   is_given_up ? arena_str(x->arena, b->point_problem)
-                                  : cause == FINDING_BROKER_LACKS_BUCKET
-                                      ? "the broker that should write them can't"
-                                      : "records are still being uploaded"};
+                                              : explain_lack_of_points(x)};
 
     if (b->is_point_broken)
         add_finding(x, cause, FINDING_RESTORE_POINT_BROKEN, values);

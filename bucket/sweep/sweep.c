@@ -55,6 +55,15 @@ static bool is_restoring(const struct image *image)
     return false;
 }
 
+/* All points then expire, so the word of this one broker's file isn't enough. */
+static bool is_backup_turned_off(const struct sweep *s, const struct image *image)
+{
+    const struct slice for_all =
+        image_config(image, CONFIG_BROKER, SLICE(""), config_row(C_backup_interval_ms)->name);
+
+    return s->settings.interval_ms == 0 && for_all.p && slice_int(slice_trim(for_all), 0, 0, &(int64_t){0});
+}
+
 /* Returns true if the history didn't have its epoch. */
 static bool note_image(struct sweep *s, const struct image *image)
 {
@@ -257,8 +266,9 @@ static void note_damage(struct sweep *s)
         bucket_fail(
             s->call, E_NOENT, "%s: %.*s",
             s->damage.tiers.n > 0
-                ? "objects with tiered records are missing (replicas upload what they still have; `weir "
-                  "backup verify --quick` names the offsets; put the others back, or delete those records)"
+                ? "objects with tiered records are missing (if bucket.url is right, replicas upload what "
+                  "they still have; `weir backup verify --quick` names the offsets; put the others back, or "
+                  "delete those records)"
                 : "objects of the newest restore point are missing, and their partitions are uploaded again",
             (int)s->damage.why.len, (const char *)s->damage.why.p));
 }
@@ -334,7 +344,7 @@ static enum err survey(struct sweep *s, const struct image *image)
     if (!is_watched)
         watch_state(s);
     state->waited_ms += passed_ms;
-    state->idle_ms = s->settings.interval_ms > 0 ? 0 : state->idle_ms + passed_ms;
+    state->idle_ms = is_backup_turned_off(s, image) ? state->idle_ms + passed_ms : 0;
     s->has_news = is_watched || is_new_epoch;
     s->is_due =
         is_watched && state->waited_ms >= s->settings.grace_ms / SWEEPS_PER_GRACE && !is_restoring(image);

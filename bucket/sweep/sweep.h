@@ -15,7 +15,7 @@
  *         4. time counts only while a sweeper sees that the state stays the same. So two sweepers are no faster than one
  *         5. no writer may refer to a doomed object again, so a sweeper may pause for any time
  *         6. a name that object_name() hasn't made is never touched
- *         7. only points of the newest lineage expire, and its last complete point only when the backup has been turned off
+ *         7. only points of the newest lineage expire, and its last complete point only when the backup has been turned off for the whole cluster
  * sweep.c asserts what one round can check of these rules. */
 #pragma once
 #include "bucket/sweep/damage.h"

@@ -169,7 +169,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Broker {{ $labels.instance }} can't read tiered records: weir status says why"
-          action: "Put missing objects back from the bucket's own versions or replicas. Consumers of records that no replica has wait until then, or until you delete those records."
+          action: "First check that all brokers have the same bucket.url. Then put missing objects back from the bucket's own versions or replicas. Consumers of records that no replica has wait until then, or until you delete those records."
 
       - alert: WeirTieringStuck
         expr: weir_tier_uploads_failing > weir_bucket_failing
@@ -192,7 +192,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The bucket has lost objects of the last complete restore point: weir status says why"
-          action: "The brokers upload what they still have again by themselves. Find out what removes or archives objects, such as a lifecycle rule."
+          action: "Check that all brokers have the same bucket.url, and that no lifecycle rule removes or archives objects. The brokers upload again what they still have."
 
       - alert: WeirRestorePointAgeAbsent
         expr: (weir_partitions > 0 unless weir_backup_interval_seconds) and on (job) (last_over_time(weir_backup_interval_seconds[7d]) > 0)

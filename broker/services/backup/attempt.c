@@ -22,7 +22,7 @@ enum {
     COPY_TIMEOUT_MS = 600000
 };
 
-#define BEING_RESTORED "the restore of this cluster hasn't ended"
+#define BEING_RESTORED "the restore of this cluster hasn't ended (`weir restore` continues or ends it)"
 
 /* Of a partition that the image lacks. It may be new. */
 struct early_mark {
@@ -90,6 +90,18 @@ static void blame_partition(struct attempt *a, const struct draft_entry *e, stru
     else
         fail(a, "%.*s-%d on broker %d: %.*s", (int)topic.len, (const char *)topic.p, e->series.saved.index,
              e->leader, (int)why.len, (const char *)why.p);
+}
+
+static void blame_lost_tier(struct attempt *a, const struct draft_entry *e)
+{
+    char why[BUCKET_PROBLEM_MAX];
+
+    snprintf(why, sizeof(why),
+             "the bucket has lost some of its tiered records before offset %lld (if no replica uploads them "
+             "again, put the "
+             "objects back, or delete those records)",
+             (long long)e->lost_tier_end);
+    blame_partition(a, e, SLICE(why));
 }
 
 static void fail_partition(struct attempt *a, struct draft_entry *e, struct slice why)
@@ -821,7 +833,7 @@ static enum attempt_need begin(struct attempt *a)
     each_entry (e, a) {
         e->has_failed = false;
         if (draft_entry_lacks_tiered_records(e, image))
-            blame_partition(a, e, SLICE("the bucket has lost some of its tiered records"));
+            blame_lost_tier(a, e);
     }
     return send_step(a, CUT_SURVEY, on_surveyed);
 }

@@ -164,6 +164,11 @@ static void point_broken(struct world *w)
 {
     REPORT_BUCKET(w, 0, .point_interval_ms = 60000, .is_point_broken = true);
 }
+static void owner_has_backup_off(struct world *w)
+{
+    REPORT_BUCKET(w, 0, .point_interval_ms = 0);
+    REPORT_BUCKET(w, 1, .point_interval_ms = 60000, .point_age_ms = 360000);
+}
 static void bucket_url_missing(struct world *w)
 {
     REPORT_BUCKET(w, 1, .point_interval_ms = 60000);
@@ -315,6 +320,7 @@ static const struct {
     {point_recent, VERDICT_OK, NULL, NULL},
     {point_old, VERDICT_WARNING, "no complete restore point for 6 min", "would lose"},
     {point_broken, VERDICT_WARNING, "has lost objects", "lifecycle rule"},
+    {owner_has_backup_off, VERDICT_WARNING, "but has backup.interval.ms=0", "would lose"},
     {bucket_url_missing, VERDICT_WARNING, "no bucket.url", "the same bucket.* settings"},
     {group_lags, VERDICT_WARNING, "consumer group billing falls further behind",
      "`weir consumer-groups --describe --group billing -b h:1`"},

@@ -78,6 +78,13 @@ static void create_topic(void)
                                                    .leader = 1});
 }
 
+static void turn_backup_off(void)
+{
+    settings.interval_ms = 0;
+    REPLAY(.type = RECORD_CONFIG,
+           .config = {CONFIG_BROKER, SLICE(""), SLICE("backup.interval.ms"), SLICE("0")});
+}
+
 static void set_tier(const struct object_ref *catalog, int64_t end)
 {
     uint8_t ref[OBJECT_REF_BYTES];
@@ -233,9 +240,19 @@ BUCKET_TEST(bucket_sweep, expires_points)
     CHECK(!sweep_times(1) && !exists(old.point.id));
     CHECK(!sweep_times(5) && exists(old.runs[2].index.id));
     CHECK(!sweep_times(1) && !exists(old.runs[2].index.id));
-    settings.interval_ms = 0;
+    turn_backup_off();
     CHECK(!sweep_times(2) && exists(newest.point.id));
     CHECK(!sweep_times(MANY) && s3_server_count(w.server) == 1);
+}
+
+/* backup.interval.ms=0 in the file of the one broker that sweeps may be a mistake, and costs no point. */
+BUCKET_TEST(bucket_sweep, ends_no_backup_on_the_word_of_one_file)
+{
+    const struct sample s = sample_objects();
+
+    settings = (struct sweep_settings){GRACE_MS, 0, QUARTER_MS};
+    CHECK_OK(point_write(&w.call, &s.point, INT64_MAX));
+    CHECK(!sweep_times(MANY) && exists(s.point.id));
 }
 
 /* However long partial points go on, the last complete one stays, with its objects. The next complete one ends that. */
@@ -273,7 +290,7 @@ BUCKET_TEST(bucket_sweep, expires_nothing_of_an_older_lineage)
     fork.point.previous = old.point.id;
     fork.point.id = point_id_after(w.io, stamp(), &old.point.id);
     CHECK_OK(point_write(&w.call, &fork.point, INT64_MAX));
-    settings.interval_ms = 0;
+    turn_backup_off();
     CHECK(!sweep_times(MANY) && !exists(fork.point.id));
     CHECK(exists(oldest) && exists(old.point.id) && exists(old.runs[2].index.id));
 }
@@ -284,7 +301,7 @@ BUCKET_TEST(bucket_sweep, remembers_a_fork_without_a_point)
     struct sample old = sample_objects();
 
     settings.retention_ms = QUARTER_MS;
-    settings.interval_ms = 0;
+    turn_backup_off();
     CHECK_OK(point_write(&w.call, &old.point, INT64_MAX));
     w.image->opening.ms++;
     release();

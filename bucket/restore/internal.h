@@ -272,6 +272,12 @@ bool restore_change_topics(struct restore *r, struct topic_list topics, enum res
 /* Fails the topics whose names are taken. Returns _schemas instead if that is empty and can still be replaced, or else NULL. */
 const struct restored_topic *restore_check_names(struct restore *r);
 bool restore_create_topics(struct restore *r);
+/* earlier.c */
+/* Returns the id of the label's cluster. NULL: it is no label. */
+const char *restore_parse_label(struct restore *r, struct slice label, struct object_id *point);
+bool restore_plan_finished(struct restore *r);
+/* Follows the failure to read `point`. If the restore has finished with that point, the failure becomes a note. */
+void restore_explain_unread_point(struct restore *r, const struct object_id *point);
 /* failures.c */
 bool restore_plan_failures(struct restore *r);
 bool restore_check_failures(struct restore *r); /* makes one error of the chosen topics' failures */

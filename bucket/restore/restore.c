@@ -176,16 +176,11 @@ static struct slice make_label(struct restore *r)
 
 enum err restore_find_begun(struct restore *r, struct restore_begun *out)
 {
-    struct slice rest, cluster, name;
-
     if (!read_cluster(r))
         return r->err;
     *out = (struct restore_begun){
         .target_id = r->cluster_id, .bucket_url = r->bucket_url, .is_finished = r->stage == RESTORE_FINISHED};
-    rest = r->begun_label;
-    if (slice_cut(&rest, '/', &cluster) && slice_cut(&rest, ':', &name) &&
-        object_name_parse(arena_str(&r->scratch, name), &out->point))
-        out->source_id = arena_str(&r->arena, cluster);
+    out->source_id = restore_parse_label(r, r->begun_label, &out->point);
     return E_OK;
 }
 
@@ -216,14 +211,18 @@ enum err restore_make_plan(struct restore *r, struct bucket *source, const struc
     if (!read_cluster(r))
         return r->err;
     r->plan.has_begun = r->begun_label.len > 0;
-    if (!restore_choose_point(r, point))
+    if (!restore_choose_point(r, point)) {
+        if (!r->image)
+            restore_explain_unread_point(r, point);
         return r->err;
+    }
     r->label = make_label(r);
     if (!check_same_point(r))
         return r->err;
     r->planned_stage = r->stage;
-    r->plan.is_finished = r->stage == RESTORE_FINISHED;
-    if (r->plan.is_finished || !restore_plan_features(r) || !restore_plan_topics(r) ||
+    if (r->stage == RESTORE_FINISHED)
+        return restore_plan_finished(r) ? E_OK : r->err;
+    if (!restore_plan_features(r) || !restore_plan_topics(r) ||
         !(r->o.topic ? restore_check_failures(r) : restore_plan_settings(r)) ||
         (r->stage <= RESTORE_CREATING && !restore_plan_groups(r)) || !restore_check_space(r))
         return r->err;
@@ -327,6 +326,8 @@ enum err restore_run(struct restore *r)
                  {RESTORE_CREATING, restore_commit_offsets}, {RESTORE_SECURING, restore_apply_access},
                  {RESTORE_OPENING, restore_fill_topics},     {RESTORE_OPENING, end_if_all_are_open}};
 
+    if (r->plan.is_finished)
+        return E_OK;
     ASSERT(r->image && !r->err && !r->is_running);
     r->is_running = true;
     if (r->o.topic && !complete_plan(r))

@@ -275,3 +275,38 @@ def test_an_offset_comes_back_without_metadata_that_is_now_too_long(start_cluste
     new = start_cluster(*QUICK, *ALONE, nodes=1)
     assert "without their metadata" in " ".join(new.weir("restore --yes").stdout.split())
     assert committed(new, "g", "t") == 2
+
+
+def output_of(cluster, command, code=0):
+    """Both streams, as one line."""
+    result = cluster.weir(command, code=code)
+    return " ".join((result.stdout + result.stderr).split())
+
+
+def start_pair(start_cluster, bucket, *topics):
+    """Returns a cluster whose newest point has the topics, and an empty one."""
+    old, new = start_cluster(*QUICK, *ALONE, nodes=1), start_cluster(*QUICK, *ALONE, nodes=1)
+    fill(old, *topics)
+    await_point(bucket, old)
+    return old, new
+
+
+def remove_point(bucket, cluster, output):
+    """The point that the output of a restore names."""
+    number = int(re.search(r"[Pp]oint (\d+) of", output)[1])
+    next((bucket.path / cluster.id / "points").glob(f"{number:010}-*")).unlink()
+
+
+def test_a_finished_restore_names_the_topics_that_the_cluster_lacks(start_cluster, bucket):
+    """The command that it gives brings the topic back. Without the point, it says that it doesn't know."""
+    old, new = start_pair(start_cluster, bucket, "taken", "other")
+    clients.create_topic(new, "taken")
+    new.weir("restore --yes", code=1)
+    assert "in place of these topics of the point: taken." in output_of(new, "restore --yes")
+    new.weir("topics --delete --topic taken")
+    output = output_of(new, "restore --yes")
+    assert "lacks these topics of the point: taken." in output and "--delete-config restore.progress" in output
+    new.weir(re.search(r"`weir (restore --topic .*?)`", output)[1], "--yes")
+    assert numbers(new, "taken") == [0, 1, 2] and "topics of the point" not in output_of(new, "restore --yes")
+    remove_point(bucket, old, output)
+    assert "is unknown" in output_of(new, "restore --yes")

@@ -166,6 +166,15 @@ static bool names_bucket(struct tool *t)
     return flag_given(&t->flags, "bucket") || flag_given(&t->flags, "config");
 }
 
+/* Such a command changes nothing, so it also succeeds if the bucket can't be read. */
+static bool means_finished_restore(struct tool *t, const struct restore_begun *begun)
+{
+    const char *source_id = flag_text(&t->flags, "cluster-id");
+
+    return begun->is_finished && begun->source_id && !flag_given(&t->flags, "point") &&
+           (!source_id || strcmp(source_id, begun->source_id) == 0);
+}
+
 /* A topic comes from the cluster's own folder by default, and a whole cluster from another one. */
 static bool open_source(struct restore_command *c, const struct restore_begun *begun)
 {
@@ -176,8 +185,13 @@ static bool open_source(struct restore_command *c, const struct restore_begun *b
         flag_set_default(&t->flags, "bucket", begun->bucket_url);
     if (begun->source_id || (!is_whole && begun->bucket_url[0]))
         flag_set_default(&t->flags, "cluster-id", begun->source_id ? begun->source_id : begun->target_id);
-    if (!backup_source_open_except(t, begun->target_id, &c->source) ||
-        !backup_list_points(&c->source, &c->points))
+    if (!backup_source_open_except(t, begun->target_id, &c->source))
+        return false;
+    if (means_finished_restore(t, begun)) {
+        bucket_set_patience(c->source.call.bucket, (struct bucket_patience){0});
+        return true;
+    }
+    if (!backup_list_points(&c->source, &c->points))
         return false;
     if (is_whole && !flag_text(&t->flags, "cluster-id") && c->points.lineages.n <= 1 &&
         strcmp(c->source.cluster_id, begun->target_id) == 0)
@@ -282,13 +296,21 @@ static void print_plan(struct restore_command *c, const struct restore_plan *pla
     tool_flush(t);
 }
 
-static void print_finished(struct tool *t, const char *cluster_id, const struct object_id *point)
+/* `plan` is NULL if no bucket is known. */
+static void print_finished(struct tool *t, const char *cluster_id, const struct object_id *point,
+                           const struct restore_plan *plan)
 {
     row_begin(&t->rows, NULL);
     add_point(t, cluster_id, point);
     row_bool(&t->rows, "restored", true);
     row_print(&t->rows,
-              "Point {point} of cluster {clusterId} is restored already, so nothing was changed.\n");
+              "The restore of point {point} of cluster {clusterId} has finished, so nothing was changed.\n");
+    if (plan)
+        add_notes(t, NULL, plan, 0);
+    else
+        add_notes(t,
+                  "With --bucket or --config, the command names the point's topics that the cluster lacks.",
+                  &(struct restore_plan){0}, 0);
     row_end(&t->rows);
 }
 
@@ -337,7 +359,7 @@ static bool plan_and_run(struct restore_command *c, const struct restore_begun *
     if (!check_restore(c, restore_make_plan(c->restore, c->source.call.bucket, &c->point, &plan)))
         return !t->ended;
     if (plan->is_finished) {
-        print_finished(t, c->source.cluster_id, &plan->point);
+        print_finished(t, c->source.cluster_id, &plan->point, plan);
         return false;
     }
     if (!check_filters(c))
@@ -370,8 +392,8 @@ static bool run_restore(struct restore_command *c, const struct restore_options 
     c->restore = restore_new(options);
     if (check_restore(c, restore_find_begun(c->restore, &begun))) {
         c->may_yield &= !begun.source_id;
-        if (begun.is_finished && !flag_given(&t->flags, "point") && !flag_given(&t->flags, "cluster-id"))
-            print_finished(t, begun.source_id, &begun.point);
+        if (means_finished_restore(t, &begun) && !names_bucket(t) && !begun.bucket_url[0])
+            print_finished(t, begun.source_id, &begun.point, NULL);
         else if (open_source(c, &begun) && find_point(c, &begun))
             has_yielded = plan_and_run(c, &begun);
     }

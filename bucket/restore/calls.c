@@ -241,12 +241,7 @@ const struct RestoreMetadataResponse *restore_ask_controller(struct restore *r,
         return NULL;
     r->shares_point = out->stage && slice_eq(out->point, r->label);
     if (!r->o.topic && r->label.len > 0 && out->stage && !r->shares_point) {
-        r->has_rival = true;
-        restore_fail(
-            r, E_INVALID_REQUEST,
-            "This restore has begun with another point: %.*s. To begin anew, delete its topics and the "
-            "cluster-wide setting " SETTING_RESTORE_PROGRESS ".",
-            TEXT(out->point));
+        restore_refuse_other_point(r, out->point, out->stage);
     } else if (out->error_code) {
         restore_fail(r, E_INVALID_REQUEST, "The controller refuses the restore: %s.",
                      arena_str(&r->scratch, out->error_message));

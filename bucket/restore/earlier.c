@@ -52,6 +52,34 @@ bool restore_plan_finished(struct restore *r)
     return true;
 }
 
+/* Returns the sentences for an operator who can't or won't continue the restore of a whole cluster. */
+static const char *advise_giving_up(struct restore *r, int stage)
+{
+    return stage < RESTORE_OPENING
+               ? "delete the closed topics, which have the setting " SETTING_RESTORE_POINT
+                 ", and run " DELETE_PROGRESS
+                 ". No topic has opened yet, so then begin anew with another point."
+               : "delete only the closed topics, which have the setting " SETTING_RESTORE_POINT
+                 ", and run " DELETE_PROGRESS
+                 ". The open topics stay. `weir restore --topic NAME --cluster-id ID` then takes each "
+                 "missing topic from another point. Set the quotas by hand.";
+}
+
+void restore_refuse_other_point(struct restore *r, struct slice label, int stage)
+{
+    struct object_id point;
+    const char *source = restore_parse_label(r, label, &point);
+    const char *begun = source
+                            ? arena_printf(&r->arena, "point %u of cluster %s", point_number(&point), source)
+                            : arena_str(&r->arena, label);
+
+    r->has_rival = true;
+    restore_fail(r, E_INVALID_REQUEST,
+                 "This restore has begun with %s, and no other point can continue it. If that point has "
+                 "expired, or to give the restore up, %s",
+                 begun, advise_giving_up(r, stage));
+}
+
 void restore_explain_unread_point(struct restore *r, const struct object_id *point)
 {
     struct object_id begun;
@@ -67,5 +95,13 @@ void restore_explain_unread_point(struct restore *r, const struct object_id *poi
                      "NAME --cluster-id %s` takes a topic from another point.",
                      r->source.why, source);
         end_finished_plan(r);
+    } else if (object_is_lost(r->err)) {
+        r->why = arena_printf(
+            &r->arena,
+            "This restore has begun with point %u of cluster %s, which has expired or is lost: %s. If the "
+            "point is in another bucket, name that with --bucket. If it can't be put back, %s",
+            point_number(point), source, r->source.why,
+            r->o.topic ? "delete the closed topic, and restore it from another point."
+                       : advise_giving_up(r, r->stage));
     }
 }

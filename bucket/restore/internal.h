@@ -276,6 +276,8 @@ bool restore_create_topics(struct restore *r);
 /* Returns the id of the label's cluster. NULL: it is no label. */
 const char *restore_parse_label(struct restore *r, struct slice label, struct object_id *point);
 bool restore_plan_finished(struct restore *r);
+/* The restore of the whole cluster has reached `stage` with the point of `label`. */
+void restore_refuse_other_point(struct restore *r, struct slice label, int stage);
 /* Follows the failure to read `point`. If the restore has finished with that point, the failure becomes a note. */
 void restore_explain_unread_point(struct restore *r, const struct object_id *point);
 /* failures.c */

@@ -310,3 +310,17 @@ def test_a_finished_restore_names_the_topics_that_the_cluster_lacks(start_cluste
     assert numbers(new, "taken") == [0, 1, 2] and "topics of the point" not in output_of(new, "restore --yes")
     remove_point(bucket, old, output)
     assert "is unknown" in output_of(new, "restore --yes")
+
+
+def test_a_restore_whose_point_has_expired_keeps_its_open_topics(start_cluster, bucket):
+    """The same command and one for another point give the same way out, and that way works."""
+    old, new = start_pair(start_cluster, bucket, "open", "closed")
+    remove_point(bucket, old, output_of(new, "restore --yes --exclude closed"))
+    await_point(bucket, old)
+    assert "delete only the closed topics" in output_of(new, "restore --yes --point 1", code=1)
+    output = output_of(new, "restore --yes", code=1)
+    assert "has expired" in output and "delete only the closed topics" in output
+    new.weir("topics --delete --topic closed")
+    new.weir(re.search(r"`weir (configs .*?)`", output)[1])
+    assert "isn't finished" not in output_of(new, f"restore --yes --topic closed --cluster-id {old.id}")
+    assert numbers(new, "open") == numbers(new, "closed") == [0, 1, 2]

@@ -74,10 +74,17 @@ void restore_refuse_other_point(struct restore *r, struct slice label, int stage
                             : arena_str(&r->arena, label);
 
     r->has_rival = true;
-    restore_fail(r, E_INVALID_REQUEST,
-                 "This restore has begun with %s, and no other point can continue it. If that point has "
-                 "expired, or to give the restore up, %s",
-                 begun, advise_giving_up(r, stage));
+    if (stage == RESTORE_FINISHED)
+        restore_fail(r, E_INVALID_REQUEST,
+                     "The restore of %s into this cluster has finished. Single topics of another point come "
+                     "with `weir restore --topic NAME --cluster-id %.*s --point %u`. Another restore of a "
+                     "whole cluster first needs " DELETE_PROGRESS ".",
+                     begun, TEXT(r->point.cluster_id), point_number(&r->point.id));
+    else
+        restore_fail(r, E_INVALID_REQUEST,
+                     "This restore has begun with %s, and no other point can continue it. If that point has "
+                     "expired, or to give the restore up, %s",
+                     begun, advise_giving_up(r, stage));
 }
 
 void restore_explain_unread_point(struct restore *r, const struct object_id *point)
@@ -104,4 +111,23 @@ void restore_explain_unread_point(struct restore *r, const struct object_id *poi
             r->o.topic ? "delete the closed topic, and restore it from another point."
                        : advise_giving_up(r, r->stage));
     }
+}
+
+/* The setting has a stage and a label, as in "opening CLUSTER/POINT". */
+void restore_note_interrupted_restore(struct restore *r)
+{
+    struct slice label = image_config(r->image, CONFIG_BROKER, SLICE(""), SETTING_RESTORE_PROGRESS), stage;
+    struct object_id point;
+    const char *source;
+
+    if (r->o.topic || !cluster_is_being_restored(r->image) || !slice_cut(&label, ' ', &stage) ||
+        !(source = restore_parse_label(r, label, &point)))
+        return;
+    restore_note(
+        r,
+        "This point was written during the restore of point %u of cluster %s. Only that point has the topics "
+        "that were still closed, their groups' offsets and the quotas%s. Afterwards, `weir restore --topic "
+        "NAME --cluster-id %s --point %u` brings back such a topic with its offsets. Set the quotas by hand.",
+        point_number(&point), source, slice_is(stage, "opening") ? "" : ", and perhaps the ACLs and users",
+        source, point_number(&point));
 }

@@ -280,6 +280,8 @@ bool restore_plan_finished(struct restore *r);
 void restore_refuse_other_point(struct restore *r, struct slice label, int stage);
 /* Follows the failure to read `point`. If the restore has finished with that point, the failure becomes a note. */
 void restore_explain_unread_point(struct restore *r, const struct object_id *point);
+/* For a point that was written while its own cluster was being restored. */
+void restore_note_interrupted_restore(struct restore *r);
 /* failures.c */
 bool restore_plan_failures(struct restore *r);
 bool restore_check_failures(struct restore *r); /* makes one error of the chosen topics' failures */

@@ -430,6 +430,7 @@ bool restore_plan_topics(struct restore *r)
     properties_parse(&r->arena, r->point.topic_defaults, &p.old_defaults);
     properties_parse(&r->arena, r->topic_defaults, &p.new_defaults);
     note_unrestorable_topics(r);
+    restore_note_interrupted_restore(r);
     if (restore_update_topics(r) && restore_check_names(r))
         restore_note(r, "The empty topic " REGISTRY_TOPIC " of this cluster is replaced.");
     for (int i = 0; i < r->topics.n; i++) {

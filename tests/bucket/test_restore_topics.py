@@ -324,3 +324,20 @@ def test_a_restore_whose_point_has_expired_keeps_its_open_topics(start_cluster, 
     new.weir(re.search(r"`weir (configs .*?)`", output)[1])
     assert "isn't finished" not in output_of(new, f"restore --yes --topic closed --cluster-id {old.id}")
     assert numbers(new, "open") == numbers(new, "closed") == [0, 1, 2]
+
+
+def test_a_point_from_during_a_restore_names_the_point_with_the_closed_topics(start_cluster, bucket):
+    """A command for the whole of that point then advises no deletion of topics."""
+    old, middle = start_pair(start_cluster, bucket, "open", "closed")
+    new = start_cluster(*QUICK, *ALONE, nodes=1)
+    await_point(bucket, middle)  # a complete one, whose plan mentions the partial ones
+    middle.weir(f"restore --yes --exclude closed --cluster-id {old.id}")
+    await_point(bucket, middle)
+    burn_down(middle)
+    partial = re.search(r"`--point (\d+)`", output_of(new, f"restore --dry-run --cluster-id {middle.id}"))[1]
+    output = output_of(new, f"restore --yes --cluster-id {middle.id} --point {partial}")
+    assert f"of cluster {old.id}. Only that point has the topics that were still closed" in output
+    refusal = output_of(new, f"restore --yes --cluster-id {old.id}", code=1)
+    assert "has finished" in refusal and "--topic" in refusal and "delete " not in refusal
+    new.weir(re.search(r"`weir (restore --topic .*?)`", output)[1].replace("NAME", "closed"), "--yes")
+    assert numbers(new, "open") == numbers(new, "closed") == [0, 1, 2]

@@ -137,6 +137,7 @@ struct restore {
     struct slice topic_defaults;
     bool has_authorizer, allows_everyone, is_super_user, can_tier;
     struct bucket *folder; /* NULL until a catalog is written */
+    bool is_folder_full;
 
     /* What is to be restored. */
     struct topic_list topics;         /* by their saved names */

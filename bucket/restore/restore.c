@@ -1,4 +1,5 @@
 /* Reads the point and the cluster, and runs the steps of a restore in their order. */
+#include "base/text/units.h"
 #include "bucket/restore/internal.h"
 #include "metadata/acl_settings.h"
 #include "proto/schema/DescribeCluster.h"
@@ -203,6 +204,12 @@ static bool check_same_point(struct restore *r)
     return true;
 }
 
+/* The cluster's own folder has the objects already. */
+static bool copies_tiers(const struct restore *r)
+{
+    return r->plan.tiered_bytes > 0 && !slice_is(r->point.cluster_id, r->cluster_id);
+}
+
 enum err restore_make_plan(struct restore *r, struct bucket *source, const struct object_id *point,
                            const struct restore_plan **out)
 {
@@ -226,6 +233,11 @@ enum err restore_make_plan(struct restore *r, struct bucket *source, const struc
         !(r->o.topic ? restore_check_failures(r) : restore_plan_settings(r)) ||
         (r->stage <= RESTORE_CREATING && !restore_plan_groups(r)) || !restore_check_space(r))
         return r->err;
+    if (copies_tiers(r))
+        restore_note(r,
+                     "The tiered records are copied into this cluster's folder in the bucket, so they need "
+                     "their %s a second time.",
+                     text_of_bytes(&r->scratch, r->plan.tiered_bytes));
     restore_plan_failures(r);
     return r->err;
 }
@@ -308,7 +320,7 @@ static void note_next_steps(struct restore *r)
     if (r->o.topic && r->cluster_stage == RESTORE_OPENING)
         restore_note(r, "The restore of the whole cluster isn't finished. `weir restore` without --topic "
                         "continues or ends it.");
-    if (r->plan.tiered_bytes > 0 && !slice_is(r->point.cluster_id, r->cluster_id))
+    if (copies_tiers(r))
         restore_note(r,
                      "The copies of tiered records weren't read. Keep the old folder until `weir backup "
                      "verify --cluster-id %s` has passed for a point after this restore.",

@@ -98,5 +98,7 @@ struct restore_plan {
 /* It changes nothing. `source` is lent until restore_drop(). E_TOPIC_ALREADY_EXISTS: also after a finished restore of one topic. */
 enum err restore_make_plan(struct restore *r, struct bucket *source, const struct object_id *point,
                            const struct restore_plan **out);
+/* The cluster's own folder has no room, so nothing is written there. The topics that need that folder fail in restore_run(). */
+void restore_set_folder_full(struct restore *r);
 /* If topics fail, it first restores all others, and then returns the error of the first. restore_why() names them all. */
 enum err restore_run(struct restore *r);

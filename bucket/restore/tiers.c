@@ -1,6 +1,7 @@
 /* Tiered records stay in the bucket. Their objects are copied into the cluster's own folder, and each partition gets a new catalog and a
  * tier record, at whose end its replicas begin. Nothing is swept meanwhile, because the topic has restore.point. */
 #include "metadata/kinds/tiers.h"
+#include "base/text/units.h"
 #include "bucket/restore/internal.h"
 #include "bucket/store/jobs.h"
 #include "proto/schema/AlterTier.h"
@@ -42,14 +43,25 @@ static int assign_lanes(const struct restore *r, int *at, partition_filter wants
     return n;
 }
 
-/* A lane keeps its error, because a lost object fails only its topic. */
+static void fail_for_room(struct restore *r, struct restored_topic *t)
+{
+    restore_fail_topic(r, t, E_IO,
+                       "This cluster's bucket is full. Give it room for a copy of the topic's tiered "
+                       "records, which have %s.",
+                       text_of_bytes(&r->scratch, t->tiered_bytes));
+}
+
+/* A lane keeps its error, because a lost object or a full bucket fails only its topic. */
 static bool run_lanes(struct restore *r, bucket_job_fn work, struct lane *lanes, int n)
 {
     for (int i = 0; i < n; i++)
         arena_init(&lanes[i].arena, r->heap, SIZE_MAX);
     (void)bucket_for_each(&r->source, n, work, lanes);
     for (int i = 0; i < n; i++) {
-        restore_check_read(r, lanes[i].partition->topic, lanes[i].failed, lanes[i].err);
+        if (lanes[i].err && lanes[i].failed->is_full)
+            fail_for_room(r, lanes[i].partition->topic);
+        else
+            restore_check_read(r, lanes[i].partition->topic, lanes[i].failed, lanes[i].err);
         arena_drop(&lanes[i].arena);
     }
     return !r->err;
@@ -316,6 +328,9 @@ bool restore_install_tiers(struct restore *r)
     struct lane *lanes = arena_alloc(&r->lists, BUCKET_JOBS_AT_ONCE * sizeof(*lanes));
     char why[BUCKET_WHY_MAX];
 
+    for (int i = 0; i < r->partitions.n && r->is_folder_full; i++)
+        if (lacks_tier(r->partitions.v[i]))
+            fail_for_room(r, r->partitions.v[i]->topic);
     for (int at = 0, n; (n = assign_lanes(r, &at, lacks_tier, lanes)) > 0;) {
         if (!r->folder) {
             if (!(r->folder = r->o.host.open_folder(r->o.host.arg, r->bucket_url, r->cluster_id, why)))
@@ -327,4 +342,9 @@ bool restore_install_tiers(struct restore *r)
             send_tiers(r, lanes, n);
     }
     return !r->err;
+}
+
+void restore_set_folder_full(struct restore *r)
+{
+    r->is_folder_full = true;
 }

@@ -132,6 +132,7 @@ static enum err end_call(struct bucket_call *c, enum bucket_direction direction,
     struct bucket_failure *failure = &b->failing[direction];
     const int64_t now_ms = io_wall_ms(b->io);
 
+    c->is_full = err == E_FULL;
     if (err == E_CANCELED)
         return err;
     if (err)

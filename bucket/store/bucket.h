@@ -25,6 +25,7 @@ struct bucket_call {
     struct heap *heap;
     const atomic_bool *canceled; /* may be NULL */
     char why[BUCKET_WHY_MAX];    /* after an error: a sentence for the operator, without secrets */
+    bool is_full;                /* after an error: the bucket has no room */
     bool never_repeats;          /* so after a success, no copy of the request is still on its way */
     bool only_reads;             /* a put, a copy or a removal with this call is a bug */
     /* For jobs.h. Runs work(state, 0) on this thread, and the others up to n - 1 meanwhile on any. NULL: there are no threads. */

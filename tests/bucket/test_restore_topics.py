@@ -7,7 +7,7 @@ import subprocess
 import pytest
 from confluent_kafka import TopicPartition
 
-from bucket.buckets import await_point
+from bucket.buckets import WatchedBucket, await_point
 from bucket.test_restore import ACLS, ALONE, QUICK, burn_down, commit, committed, numbers, objects_of, read, write
 from harness import clients, wire
 from harness.cleanup import at_end
@@ -341,3 +341,26 @@ def test_a_point_from_during_a_restore_names_the_point_with_the_closed_topics(st
     assert "has finished" in refusal and "--topic" in refusal and "delete " not in refusal
     new.weir(re.search(r"`weir (restore --topic .*?)`", output)[1].replace("NAME", "closed"), "--yes")
     assert numbers(new, "open") == numbers(new, "closed") == [0, 1, 2]
+
+
+def test_a_full_bucket_fails_only_the_tiered_topic(start_cluster):
+    """The bucket is full from the start, then has room for nothing but small objects, and at last for all."""
+    def restore_with_room(room, topic, code):
+        bucket.before = lambda request: int(request.headers.get("Content-Length", 0)) > room and (507, "InsufficientStorage")
+        return output_of(new, f"restore --yes --include tiered {topic} {' '.join(bucket.flags)}", code)
+
+    bucket = WatchedBucket()
+    old, new = (start_cluster(*QUICK, *ALONE, nodes=1, bucket=bucket) for _ in range(2))
+    old.weir("features upgrade --feature weir.version=2 --yes")
+    fill(old, "a", "b", "c")
+    clients.create_topic(old, "tiered", config={"remote.storage.enable": "true", "local.retention.bytes": "1", "segment.bytes": str(1 << 20)})
+    for value in "12":
+        write(old, "tiered", [value.ljust(600000)])
+    until("the first segment is tiered", lambda: not (old.nodes[0].data / f"tiered-0/{0:020}.log").exists())
+    await_point(bucket, old)
+    burn_down(old)
+    for room, topic in ((0, "a"), (100000, "b")):
+        output = restore_with_room(room, topic, code=1)
+        assert "a second time" in output and f"{topic} is open" in output and "tiered: This cluster's bucket is full" in output
+    restore_with_room(1 << 30, "c", code=0)
+    assert numbers(new, "tiered") == [1, 2]

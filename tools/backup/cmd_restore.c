@@ -374,8 +374,11 @@ static bool plan_and_run(struct restore_command *c, const struct restore_begun *
             tool_fail(t, "%d of the topics would fail", plan->failing_topics);
         return false;
     }
-    if (copies_tiers && !backup_target_probe(&c->target))
+    bool is_full = false;
+    if (copies_tiers && !backup_target_probe(&c->target, &is_full))
         return false;
+    if (is_full)
+        restore_set_folder_full(c->restore);
     const enum err err = restore_run(c->restore);
     if (plan->has_ended)
         print_result(c, plan, notes_shown);

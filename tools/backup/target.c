@@ -154,7 +154,7 @@ static const char *ask_broker_to_read(const struct backup_target *target, const 
 }
 
 /* In the right folder, the cluster's sweeper removes the object. */
-bool backup_target_probe(const struct backup_target *target)
+bool backup_target_probe(const struct backup_target *target, bool *is_full)
 {
     struct tool *t = target->t;
     char name[BUCKET_NAME_MAX];
@@ -162,11 +162,14 @@ bool backup_target_probe(const struct backup_target *target)
     struct bucket_call c;
     const char *failure;
 
+    *is_full = false;
     if (!open_folder(target, &c))
         return false;
     if (object_write(&c, OBJECT_PAGE, (struct object_stamp){.ms = io_wall_ms(t->io)}, SLICE("probe"), &ref) !=
         E_OK) {
-        tool_fail(t, "%s; " ADVICE, c.why);
+        *is_full = c.is_full;
+        if (!c.is_full)
+            tool_fail(t, "%s; " ADVICE, c.why);
     } else if ((failure = ask_broker_to_read(target, &ref))) {
         tool_fail(t,
                   "broker %d can't see what this command writes to %s, so it would miss the tiered records: "

@@ -25,5 +25,6 @@ struct backup_target {
 bool backup_target_find(const struct backup_source *source, const char *cluster_id,
                         struct backup_target *out);
 /* Writes a small object, and asks the broker to read it. The same URL can lead to other storage on another machine. */
-bool backup_target_probe(const struct backup_target *target);
+/* A full bucket is no error, but sets *is_full. Then nothing is proven, and nothing may be written to the folder. */
+bool backup_target_probe(const struct backup_target *target, bool *is_full);
 void backup_target_drop(struct backup_target *target);

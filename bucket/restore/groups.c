@@ -167,14 +167,32 @@ static void skip_existing_offsets(struct commit *c, const void *response)
     }
 }
 
+/* Once the topic is open, no restore commits these offsets any more. The list may be too long for restore_note(). */
+static void note_lost_offsets(struct restore *r, const struct commit *c, const char *why)
+{
+    const struct slice group = c->v->group, topic = c->v->topic->wanted.name;
+    struct bytes text = {.heap = r->heap};
+
+    bytes_printf(&text, "The group %.*s hasn't got its offsets back: %s. They were, as PARTITION=OFFSET:",
+                 TEXT(group), why);
+    for (int i = 0; i < c->n; i++)
+        bytes_printf(&text, " %d=%lld", c->v[i].partition, (long long)c->v[i].offset);
+    bytes_printf(
+        &text,
+        ". While the group has no members, `weir %s-groups --reset-offsets --execute --group %.*s --topic "
+        "%.*s:PARTITION --to-offset OFFSET` sets one.",
+        c->v->is_share ? "share" : "consumer", TEXT(group), TEXT(topic));
+    *vector_add(&r->arena, &r->plan.notes) = arena_str(&r->arena, bytes_slice(&text));
+    bytes_drop(&text);
+}
+
 /* A single topic comes back without the offsets of such a group, whose members may well be busy with other topics. */
 static void give_up(struct restore *r, struct commit *c, struct refusal why)
 {
     const bool has_members = why.err == E_UNKNOWN_MEMBER_ID || why.err == E_NON_EMPTY_GROUP;
 
     if (r->o.topic)
-        restore_note(r, "The group %.*s hasn't got its offsets back: %s.", TEXT(c->v->group),
-                     has_members ? "it has members" : why.text);
+        note_lost_offsets(r, c, has_members ? "it has members" : why.text);
     else
         restore_fail(r, why.err, "The group %.*s can't get its offsets back: %s.", TEXT(c->v->group),
                      has_members ? "it has members. Stop them" : why.text);

@@ -364,3 +364,20 @@ def test_a_full_bucket_fails_only_the_tiered_topic(start_cluster):
         assert "a second time" in output and f"{topic} is open" in output and "tiered: This cluster's bucket is full" in output
     restore_with_room(1 << 30, "c", code=0)
     assert numbers(new, "tiered") == [1, 2]
+
+
+def test_a_group_with_members_can_get_its_offsets_afterwards(start_cluster, bucket):
+    """The restore prints the offsets, and the command that sets one."""
+    cluster = start_cluster(*QUICK, *ALONE, nodes=1)
+    fill(cluster, "t", "other")
+    commit(cluster, "g", "t", 2)
+    await_point(bucket, cluster)
+    member = clients.consumer(cluster, {"group.id": "g"})
+    member.subscribe(["other"])
+    until("it has joined", lambda: member.poll(0.05) or member.assignment())
+    cluster.weir("topics --delete --topic t")
+    output = output_of(cluster, "restore --yes --topic t")
+    member.close()
+    partition, offset, command = re.search(r"OFFSET: (\d+)=(\d+)\. .*`weir (.*?)`", output).groups()
+    cluster.weir(command.replace("PARTITION", partition).replace("OFFSET", offset))
+    assert committed(cluster, "g", "t") == 2

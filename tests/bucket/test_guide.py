@@ -31,7 +31,7 @@ def test_the_commands_of_the_guide_work(start_cluster, bucket):
     for topic in ("orders", "logs-web"):
         clients.create_topic(old, topic)
     old.weir("produce", "--topic", "orders", input="first\n")
-    for heading in ("List and verify points", "Restore a topic"):
+    for heading in ("The first backup", "List and verify points", "Restore a topic"):
         wait_for_new_points()
         follow(heading, old)
     wait_for_new_points()

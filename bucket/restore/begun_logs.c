@@ -98,7 +98,6 @@ static void compare_batch(struct download *d, struct restored_partition *p, stru
 static void plan_comparison(struct download *d, struct restored_partition *p)
 {
     const int64_t last = p->found.last_offset;
-    const int planned = d->reader.n;
     struct batch_view extra;
 
     p->is_foreign = p->found.len > 0 && !has_mark_of_restore(&p->found);
@@ -109,8 +108,7 @@ static void plan_comparison(struct download *d, struct restored_partition *p)
     for (int i = 0; i < p->runs.n; i++)
         if (p->runs.v[i].first <= last)
             download_add(d, p, &(struct runs){.v = &p->runs.v[i], .n = 1}, last);
-    if (d->reader.n == planned && last < p->saved.end &&
-        p->topic->has_holes) /* its original is lost by now */
+    if (ranges_contain(&p->lost, last)) /* its original is lost by now */
         p->is_foreign = false;
 }
 

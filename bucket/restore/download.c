@@ -6,17 +6,25 @@ enum { FLUSH_BYTES = 48 << 20, FLUSH_RUNS = 16 << 10 };
 
 void download_add(struct download *d, struct restored_partition *p, const struct runs *runs, int64_t from)
 {
-    int64_t end = 0, hole_end = 0;
+    for (int i = 0; i < runs->n; i++)
+        if (runs->v[i].end > from)
+            run_reader_add(&d->reader, d->restore->heap, (struct wanted_run){.run = &runs->v[i], .owner = p});
+}
 
-    for (int i = 0; i < runs->n; i++) {
-        struct run *run = &runs->v[i];
+/* Returns the end of the last lost range that begins at or before `offset`, or 0. */
+static int64_t find_hole_end(const struct ranges *lost, int64_t offset)
+{
+    int low = 0;
 
-        hole_end = i > 0 && run->first > end ? run->first : hole_end;
-        end = run->end > end ? run->end : end;
-        if (run->end > from)
-            run_reader_add(&d->reader, d->restore->heap,
-                           (struct wanted_run){.run = run, .owner = p, .hole_end = hole_end});
+    for (int high = lost->n; low < high;) {
+        const int middle = (low + high) / 2;
+
+        if (lost->v[middle].first <= offset)
+            low = middle + 1;
+        else
+            high = middle;
     }
+    return low > 0 ? lost->v[low - 1].end : 0;
 }
 
 /* Lost offsets may have had a transaction's marker, and the producer's next marker must not count in its place. So producers get other
@@ -40,10 +48,24 @@ static void hand_on_batches(struct download *d, const struct wanted_run *wanted,
 
     while (!d->restore->err && !has_failed(p->topic) && batch_next(&batches, &batch) == E_OK) {
         if (batch.producer_id >= 0)
-            batch_producer_id_set(&batch, new_producer_id(batch.producer_id, wanted->hole_end));
+            batch_producer_id_set(
+                &batch, new_producer_id(batch.producer_id, find_hole_end(&p->lost, batch.last_offset)));
         if (batch.last_offset >= p->saved.start && batch.last_offset < p->saved.end)
             d->take(d, p, &batch);
     }
+}
+
+/* Damage does no harm among offsets that the partition doesn't need from this run, or that the plan has given up. */
+static bool has_unplanned_loss(const struct wanted_run *wanted, const struct run_result *result)
+{
+    struct restored_partition *p = wanted->owner;
+    const struct offset_range needed = {is_tiered_run(wanted->run) ? p->saved.start : p->saved.runs_from,
+                                        p->saved.end};
+
+    for (int i = 0; i < result->lost.n; i++)
+        if (!ranges_cover(holes_of_list(p, wanted->run), range_intersection(result->lost.v[i], needed)))
+            return true;
+    return false;
 }
 
 static void flush(struct download *d)
@@ -63,8 +85,8 @@ static enum err take_run(struct run_reader *reader, const struct wanted_run *wan
     d->gathered_bytes += wanted->run->bytes;
     d->gathered_runs++;
     if (result->loss && d->lose)
-        d->lose(wanted->run);
-    else if (result->loss && !has_failed(p->topic))
+        d->lose(d, wanted, result);
+    else if (has_unplanned_loss(wanted, result) && !has_failed(p->topic))
         restore_check_read(r, p->topic, &r->source, bucket_fail(&r->source, result->loss, "%s", result->why));
     else if (d->take)
         hand_on_batches(d, wanted, result->batches);

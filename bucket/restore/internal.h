@@ -36,9 +36,10 @@ struct restored_partition {
     struct runs tiered_runs; /* with skips_damaged: the intact ones of its catalog */
     const char *lost_list;   /* names a lost page or catalog that may explain a hole */
     struct ranges holes, tiered_holes; /* the offsets that the plan has given up in each of the two lists */
-    struct slice last_batch;           /* one record that follows the point's end; empty: none */
-    int64_t oldest_ms;                 /* the latest timestamp of its first run; -1: unknown */
-    int64_t tiered_end, tiered_bytes;  /* of its catalog; 0: it has none */
+    struct ranges lost;      /* the offsets that the plan names, because neither list supplies them */
+    struct slice last_batch; /* one record that follows the point's end; empty: none */
+    int64_t oldest_ms;       /* the latest timestamp of its first run; -1: unknown */
+    int64_t tiered_end, tiered_bytes; /* of its catalog; 0: it has none */
     /* In the cluster. */
     int32_t leader;
     int64_t next;
@@ -160,6 +161,16 @@ static inline bool has_catalog(const struct restored_partition *p)
     return p->saved.start < p->saved.runs_from;
 }
 
+static inline bool is_tiered_run(const struct run *run)
+{
+    return run->series == 0;
+}
+
+static inline struct ranges *holes_of_list(struct restored_partition *p, const struct run *run)
+{
+    return is_tiered_run(run) ? &p->tiered_holes : &p->holes;
+}
+
 static inline int64_t goal_end(const struct restored_partition *p)
 {
     return p->saved.end + (p->last_batch.len > 0);
@@ -227,7 +238,7 @@ struct download {
     void (*take)(struct download *d, struct restored_partition *p, struct batch_view *batch);
     bool (*flush)(struct download *d); /* runs after every few megabytes; may be NULL */
     /* In place of take(): gets each run that is missing or damaged. */
-    void (*lose)(struct run *run);
+    void (*lose)(struct download *d, const struct wanted_run *wanted, const struct run_result *result);
     struct restore *restore;
     int64_t gathered_bytes, gathered_runs; /* since the last flush */
 };
@@ -256,7 +267,7 @@ typedef bool (*slice_fn)(struct restore *r, void *arg);
 int64_t restore_estimate_runs(const struct restore *r, const struct restored_partition *p);
 /* Calls `each` for a few of the partitions at a time, which are then in r->partitions, with all runs that can be read. */
 bool restore_read_slices(struct restore *r, struct partition_list all, slice_fn each, void *arg);
-/* The same without the runs that the plan has given up. Any other hole fails its topic. */
+/* The same without the runs that the plan has given up entirely. Any other hole fails its topic. */
 bool restore_load_slices(struct restore *r, struct partition_list all, slice_fn each, void *arg);
 /* Adds the offsets that no run has to `holes`. */
 void restore_find_holes(struct restore *r, const struct runs *runs, struct offset_range all,

@@ -1,12 +1,15 @@
 /* Finds what the bucket has lost of a point, for a restore that is to skip that. It reads all records once, so that the plan can name each
- * loss before anything changes. Each partition keeps only its holes, by which runs.c later leaves out the same runs. */
+ * loss before anything changes. Each partition keeps only its holes, by which runs.c later leaves out the same runs,
+ * and download.c the same blocks. */
 #include "bucket/restore/internal.h"
+#include <sys/param.h>
 
-static void note_loss(struct restore *r, const struct restored_partition *p, int64_t first, int64_t end)
+static void note_loss(struct restore *r, struct restored_partition *p, int64_t first, int64_t end)
 {
     if (first >= end)
         return;
     r->plan.losses++;
+    *vector_add(&r->arena, &p->lost) = (struct offset_range){first, end};
     if (p->topic)
         p->topic->has_holes = true;
     restore_note(r, "%.*s-%d loses the offsets %lld to %lld.",
@@ -30,26 +33,49 @@ static void check_catalog(struct restore *r, struct restored_partition *p)
     }
 }
 
-static void mark_lost(struct run *run)
+/* A pack that stays tiered is copied whole or not at all. Of any other run, the leader gets the intact blocks. */
+static void add_damage(struct download *d, const struct wanted_run *wanted, const struct run_result *result)
 {
-    run->end = -1;
+    struct restored_partition *p = wanted->owner;
+    const struct run *run = wanted->run;
+    struct ranges *holes = holes_of_list(p, run);
+
+    if (is_tiered_run(run) && p->topic && p->topic->is_tiered)
+        *vector_add(&d->restore->arena, holes) = (struct offset_range){run->first, run->end};
+    else
+        for (int i = 0; i < result->lost.n; i++)
+            *vector_add(&d->restore->arena, holes) = result->lost.v[i];
+}
+
+/* `holes` has the damage. This adds the gaps between the runs, and makes a sorted set of all that lies in `all`. */
+static void complete_holes(struct restore *r, const struct runs *runs, struct offset_range all,
+                           struct ranges *holes)
+{
+    struct ranges set = {0};
+
+    restore_find_holes(r, runs, all, holes);
+    for (int i = 0; i < holes->n; i++)
+        ranges_add(&set, r->heap, range_intersection(holes->v[i], all));
+    for (holes->n = 0; holes->n < set.n; holes->n++)
+        holes->v[holes->n] = set.v[holes->n];
+    vector_drop(r->heap, &set);
 }
 
 /* The tier may have the first offsets of the other runs too, so a hole there loses nothing. */
 static void note_holes(struct restore *r, struct restored_partition *p)
 {
-    restore_find_holes(r, &p->tiered_runs, (struct offset_range){p->saved.start, p->tiered_end},
-                       &p->tiered_holes);
-    restore_find_holes(r, &p->runs, (struct offset_range){p->saved.runs_from, p->saved.end}, &p->holes);
+    complete_holes(r, &p->tiered_runs, (struct offset_range){p->saved.start, p->tiered_end},
+                   &p->tiered_holes);
+    complete_holes(r, &p->runs, (struct offset_range){p->saved.runs_from, p->saved.end}, &p->holes);
     for (const struct offset_range *h = p->tiered_holes.v; h < p->tiered_holes.v + p->tiered_holes.n; h++)
         note_loss(r, p, h->first, h->end);
     for (const struct offset_range *h = p->holes.v; h < p->holes.v + p->holes.n; h++)
-        note_loss(r, p, h->first > p->tiered_end ? h->first : p->tiered_end, h->end);
+        note_loss(r, p, MAX(h->first, p->tiered_end), h->end);
 }
 
 static bool check_slice(struct restore *r, void *arg)
 {
-    struct download d = {.restore = r, .lose = mark_lost};
+    struct download d = {.restore = r, .lose = add_damage};
 
     for (int i = 0; i < r->partitions.n; i++) {
         struct restored_partition *p = r->partitions.v[i];

@@ -108,27 +108,64 @@ static enum err read_together(struct bucket_call *c, const struct span *s)
     return err;
 }
 
-/* Damage costs only the runs that it touches. If the whole pack is lost, no run needs a request of its own. */
+/* Returns only an error that is no loss. */
+static enum err note_if_lost(const struct bucket_call *c, enum err err, struct offset_range offsets,
+                             struct arena *a, struct run_result *out)
+{
+    if (!object_is_lost(err))
+        return err;
+    out->loss = err;
+    out->why = arena_str(a, SLICE(c->why));
+    *vector_add(a, &out->lost) = offsets;
+    return E_OK;
+}
+
+static enum err read_blocks(struct bucket_call *c, const struct run *run, struct span_result *span,
+                            struct run_result *out)
+{
+    struct bytes intact = {.heap = c->heap};
+    struct arena *a = &span->arena;
+    struct run_index index;
+    enum err err = note_if_lost(c, run_read_index(c, run, a, &index),
+                                (struct offset_range){run->first, run->end}, a, out);
+
+    for (int i = 0; i < index.blocks.n && !err; i++) {
+        const struct run_block *b = &index.blocks.v[i];
+        const enum err block_err = run_read_blocks(c, b, 1, &span->bytes);
+
+        if (!block_err)
+            bytes_add(&intact, span->bytes.p, span->bytes.len);
+        err = note_if_lost(c, block_err, (struct offset_range){b->first, b->end}, a, out);
+    }
+    out->batches = intact.len > 0 ? arena_copy(a, bytes_slice(&intact)) : SLICE("");
+    bytes_drop(&intact);
+    return err;
+}
+
+/* Damage costs only the blocks that it touches. If the whole pack is lost, no run needs a request of its own. */
 static enum err read_one_by_one(struct bucket_call *c, const struct span *s)
 {
     struct span_result *result = s->result;
     const enum err pack_err = object_check_exists(c, &s->v[0].run->index.id);
+    enum err err = E_OK;
 
     bytes_drop(&result->bytes);
-    for (int i = 0; i < s->n; i++) {
+    for (int i = 0; i < s->n && !err; i++) {
+        const struct run *run = s->v[i].run;
+        struct run_result *out = &result->runs[i];
         struct slice batches;
-        const enum err err = pack_err ?: runs_read(c, s->v[i].run, 1, &result->bytes, &batches);
 
+        *out = (struct run_result){.batches = SLICE(""), .lacks_pack = pack_err != E_OK};
+        err = pack_err ?: runs_read(c, run, 1, &result->bytes, &batches);
         if (!err)
-            result->runs[i].batches = arena_copy(&result->arena, batches);
-        else if (object_is_lost(err))
-            result->runs[i] = (struct run_result){
-                .loss = err, .lacks_pack = pack_err != E_OK, .why = arena_str(&result->arena, SLICE(c->why))};
+            out->batches = arena_copy(&result->arena, batches);
+        else if (err == E_CORRUPT_MESSAGE && !pack_err && run->bytes > BLOCK_BYTES)
+            err = read_blocks(c, run, result, out);
         else
-            return err;
+            err = note_if_lost(c, err, (struct offset_range){run->first, run->end}, &result->arena, out);
     }
     bytes_drop(&result->bytes);
-    return E_OK;
+    return err;
 }
 
 static enum err read_span(struct bucket_call *c, void *state, int i)

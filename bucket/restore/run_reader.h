@@ -6,17 +6,19 @@
  * Order:  the runs of one owner are taken in the order in which they were added. */
 #pragma once
 #include "bucket/format/pack.h"
+#include "log/damage/ranges.h"
 
 struct wanted_run {
     struct run *run;
-    void *owner;      /* such as its partition. Add the runs of one owner one after the other */
-    int64_t hole_end; /* for the owner; the reader only passes it on */
-    int64_t rank;     /* the reader sets it */
+    void *owner;  /* such as its partition. Add the runs of one owner one after the other */
+    int64_t rank; /* the reader sets it */
 };
 
 struct run_result {
-    struct slice batches; /* take() may change them */
-    enum err loss;        /* E_OK, or object_is_lost() holds */
+    struct slice batches; /* of the intact blocks; take() may change them */
+    /* The offsets of each damaged block, or of the whole run if its index is lost. */
+    VECTOR(struct offset_range) lost;
+    enum err loss;   /* E_OK, or object_is_lost() holds */
     bool lacks_pack; /* the pack is missing or archived. With any other loss, the pack is damaged inside */
     const char *why;
 };

@@ -121,7 +121,14 @@ void restore_find_holes(struct restore *r, const struct runs *runs, struct offse
     add_hole(r, holes, all.first, all.end);
 }
 
-/* Removes the runs that the plan has given up. False: the list has another hole. */
+static bool is_given_up(const struct run *run, struct offset_range all, const struct ranges *planned)
+{
+    const struct offset_range needed = range_intersection((struct offset_range){run->first, run->end}, all);
+
+    return !range_is_empty(needed) && ranges_cover(planned, needed);
+}
+
+/* Removes the runs that the plan has given up entirely. False: the list has another hole. */
 static bool match_plan(struct restore *r, struct runs *runs, struct offset_range all,
                        const struct ranges *planned)
 {
@@ -129,12 +136,14 @@ static bool match_plan(struct restore *r, struct runs *runs, struct offset_range
     int n = 0;
 
     for (int i = 0; i < runs->n; i++)
-        if (runs->v[i].end > all.first && !ranges_contain(planned, runs->v[i].end - 1))
+        if (runs->v[i].end > all.first && !is_given_up(&runs->v[i], all, planned))
             runs->v[n++] = runs->v[i];
     runs->n = n;
     restore_find_holes(r, runs, all, &found);
-    return found.n == planned->n &&
-           (found.n == 0 || memcmp(found.v, planned->v, (size_t)found.n * sizeof(*found.v)) == 0);
+    for (int i = 0; i < found.n; i++)
+        if (!ranges_cover(planned, found.v[i]))
+            return false;
+    return true;
 }
 
 static void settle_runs(struct restore *r, struct restored_partition *p)

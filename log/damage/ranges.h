@@ -27,6 +27,11 @@ static inline bool ranges_contain(const struct ranges *set, int64_t offset)
 {
     return ranges_next(set, offset).first <= offset;
 }
+/* True also if `r` is empty. */
+static inline bool ranges_cover(const struct ranges *set, struct offset_range r)
+{
+    return range_is_empty(r) || (ranges_contain(set, r.first) && ranges_next(set, r.first).end >= r.end);
+}
 static inline bool ranges_overlap(const struct ranges *set, struct offset_range r)
 {
     return r.first < r.end && ranges_next(set, r.first).first < r.end;

@@ -537,6 +537,29 @@ def test_a_restore_skips_only_the_offsets_that_it_names(start_cluster, bucket):
     assert 0 < losses[0] <= losses[1] <= losses[2] < losses[3]
 
 
+def test_damage_costs_only_the_block_that_verify_names(start_cluster, bucket):
+    """The block is in the middle of a run. It has the marker of an aborted transaction, which the producer's next marker must not commit."""
+    cluster = start_cluster(*QUICK, *ALONE, "backup.interval.ms=0", nodes=1)
+    clients.create_topic(cluster, "t")
+    producer = transactional_producer(cluster)
+    write(cluster, "t", [0])
+    transact(producer, "t", "-1".ljust(600000), "needle".ljust(600000))
+    producer.abort_transaction(LIMIT)
+    transact(producer, "t", "1".ljust(600000))
+    producer.commit_transaction(LIMIT)
+    write(cluster, "t", [2])
+    cluster.weir("configs --alter --entity-type brokers --entity-default --add-config backup.interval.ms=200")
+    await_point(bucket, cluster)
+    for pack in objects_of(bucket, cluster, "packs"):
+        pack.write_bytes(pack.read_bytes().replace(b"needle", b"noodle"))
+
+    named = re.findall(r"t-0 lacks offsets (\d+ to \d+)", weir("backup", "verify", "--bucket", bucket.url, code=1).stdout)
+    assert "is damaged" in cluster.weir("restore --yes --topic t --as copy", code=1).stderr
+    plan = cluster.weir("restore --yes --topic t --as copy --skip-damaged").stdout
+    assert re.findall(r"t-0 loses the offsets (\d+ to \d+)", plan) == named == ["2 to 3"]
+    assert numbers(cluster, "copy") == [0, 1, 2]
+
+
 def test_a_restored_cluster_is_restored_again(start_cluster, minio_bucket):
     """Each cluster hands out the same producer ids, and a client uses a restored one. The server copies the tiered records."""
     login = [word for setting in minio_bucket.settings for word in ("--set", setting)]

@@ -1,4 +1,4 @@
-/* The records come through the reader that a restore uses. Only a damaged run is read again block by block, to find the offsets. */
+/* The records come through the reader that a restore uses. So both find the same damaged blocks. */
 #include "tools/backup/verify.h"
 #include "bucket/audit/audit.h"
 #include "bucket/restore/run_reader.h"
@@ -37,51 +37,41 @@ static void report_loss(struct verification *v, const struct need *need, int64_t
 
 /* ---- reading runs ---- */
 
-/* Reports the result of reading these offsets of a pack that exists. Returns only an error that ends the verification. */
-static enum err judge_read(struct verification *v, const struct need *need, int64_t first, int64_t end,
-                           enum err err)
+/* A restore copies a tiered pack whole or not at all, so it loses more than the damaged blocks. */
+static void report_tiered_damage(struct verification *v, const struct need *need, const struct run *run,
+                                 const struct run_result *result)
 {
-    if (!object_is_lost(err))
-        return err;
-    report_loss(v, need, first, end, need->is_tiered ? LOSS_DAMAGED_TIERED : LOSS_DAMAGED, v->call->why);
-    return E_OK;
-}
+    const struct offset_range all = {MAX(run->first, need->first), MIN(run->end, need->end)};
+    struct offset_range lost = result->lost.v[0];
+    struct bytes why = {.heap = v->call->heap};
 
-static enum err verify_blocks(struct verification *v, const struct need *need, const struct run *run)
-{
-    struct bytes buffer = {.heap = v->call->heap};
-    struct run_index index;
-    struct arena a;
-
-    arena_init(&a, v->call->heap, SIZE_MAX);
-    enum err err = judge_read(v, need, run->first, run->end, run_read_index(v->call, run, &a, &index));
-    for (int i = 0; i < index.blocks.n && !err; i++) {
-        const struct run_block *b = &index.blocks.v[i];
-        const enum err result = run_read_blocks(v->call, b, 1, &buffer);
-
-        v->bytes += result ? 0 : b->ref.len;
-        /* A restore reads whole runs, so it also fails at a block that it doesn't need. */
-        const bool is_needed = b->end > need->first && b->first < need->end;
-        err = judge_read(v, need, is_needed ? b->first : run->first, is_needed ? b->end : run->end, result);
-    }
-    arena_drop(&a);
-    bytes_drop(&buffer);
-    return err;
+    lost.end = result->lost.v[result->lost.n - 1].end;
+    lost = range_intersection(lost, all);
+    bytes_printf(&why, "%s", result->why);
+    if (lost.first != all.first || lost.end != all.end)
+        bytes_printf(&why, "; a restore with --skip-damaged loses the whole object, offsets %lld to %lld",
+                     (long long)all.first, (long long)all.end - 1);
+    bytes_add(&why, "", 1);
+    if (range_is_empty(lost))
+        lost = all;
+    report_loss(v, need, lost.first, lost.end, LOSS_DAMAGED_TIERED, (const char *)why.p);
+    bytes_drop(&why);
 }
 
 static enum err judge_run(struct run_reader *reader, const struct wanted_run *wanted,
                           const struct run_result *result)
 {
     struct verification *v = container_of(reader, struct verifier, reader)->v;
-    const struct run *run = wanted->run;
+    const struct need *need = wanted->owner;
 
     v->on_progress(v);
-    if (!result->loss)
-        v->bytes += run->bytes;
-    else if (result->lacks_pack)
-        report_loss(v, wanted->owner, run->first, run->end, LOSS_MISSING, result->why);
+    v->bytes += (int64_t)result->batches.len;
+    if (result->loss && !result->lacks_pack && need->is_tiered)
+        report_tiered_damage(v, need, wanted->run, result);
     else
-        return verify_blocks(v, wanted->owner, run);
+        for (int i = 0; i < result->lost.n; i++)
+            report_loss(v, need, result->lost.v[i].first, result->lost.v[i].end,
+                        result->lacks_pack ? LOSS_MISSING : LOSS_DAMAGED, result->why);
     return E_OK;
 }
 

@@ -1,6 +1,6 @@
 /* Chooses the point to restore. All topics come from one point, so going back mends one topic at the cost of the newest records of all.
  * That pays for a recent loss, as in a replica of the bucket that lags behind. After an older loss the restore stays with the newest
- * point, and the topics concerned fail. */
+ * point, and the topics concerned fail. So it does if no older point has records of those topics, as after `weir bucket free`. */
 #include "base/text/units.h"
 #include "bucket/restore/internal.h"
 
@@ -81,11 +81,25 @@ struct search {
     int64_t oldest_ms;
     int64_t lineage;   /* -1: unknown */
     struct uuid topic; /* zero: any */
+    /* The topics that would fail. An older point must have records of one of them. Empty: the whole restore would fail. */
+    VECTOR(struct uuid) damaged;
 };
 
 static struct uuid chosen_topic_id(const struct restore *r)
 {
     return r->o.topic && r->topics.n > 0 ? r->topics.v[0]->saved->id : (struct uuid){0};
+}
+
+static bool gains_records(const struct restore *r, const struct search *s)
+{
+    for (int i = 0; i < s->damaged.n; i++) {
+        const struct point_partition *p;
+
+        for (int32_t k = 0; (p = point_find_partition(&r->point, s->damaged.v[i], k)); k++)
+            if (p->start < p->end)
+                return true;
+    }
+    return s->damaged.n == 0;
 }
 
 enum verdict { POINT_WHOLE, POINT_DAMAGED, POINT_TOO_OLD };
@@ -101,8 +115,9 @@ static enum verdict judge_point(struct restore *r, const struct search *s, struc
         *id = given.last_complete;
     if (!id->kind || id->stamp.ms < s->oldest_ms || !try_point(r, *id, &losses))
         return POINT_TOO_OLD;
-    if (r->image && (point_is_partial(&r->point) || (s->lineage >= 0 && r->point.lineage != s->lineage) ||
-                     (!uuid_is_zero(s->topic) && !uuid_eq(s->topic, chosen_topic_id(r)))))
+    if (r->image &&
+        (point_is_partial(&r->point) || (s->lineage >= 0 && r->point.lineage != s->lineage) ||
+         (!uuid_is_zero(s->topic) && !uuid_eq(s->topic, chosen_topic_id(r))) || !gains_records(r, s)))
         return POINT_TOO_OLD;
     return losses.why ? POINT_DAMAGED : POINT_WHOLE;
 }
@@ -134,6 +149,9 @@ static bool avoid_losses(struct restore *r, struct object_id *id, const struct p
                        .topic = chosen_topic_id(r)};
     struct point_ids all = {0};
 
+    for (int i = 0; i < r->topics.n && !losses->has_groups; i++)
+        if (r->topics.v[i]->lost_object)
+            *vector_add(&r->arena, &s.damaged) = r->topics.v[i]->saved->id;
     if (losses->oldest_ms >= s.oldest_ms &&
         !restore_check_bucket(r, &r->source, points_list(&r->source, &r->arena, &all)))
         return false;
@@ -143,7 +161,8 @@ static bool avoid_losses(struct restore *r, struct object_id *id, const struct p
     const struct object_id whole = search_whole_point(r, &s);
     if (!whole.kind) {
         restore_note(r,
-                     "This point lacks objects, and no point of the hour before it was found to be whole.");
+                     "This point lacks objects, and no point of the hour before it was found to be whole%s.",
+                     s.damaged.n > 0 ? " and to have records of the topics concerned" : "");
         return !r->err;
     }
     restore_note(r,

@@ -255,6 +255,7 @@ bool restore_choose_point(struct restore *r, const struct object_id *given);
 struct point_losses {
     const char *why;   /* names a lost object; NULL: none is lost */
     int64_t oldest_ms; /* when the oldest lost pack was written; INT64_MAX: unknown */
+    bool has_groups;   /* the groups' offsets are among the losses */
 };
 /* Sets the partitions' sizes and ages. For one topic, it also looks for losses. */
 bool restore_survey_point(struct restore *r, struct point_losses *out);

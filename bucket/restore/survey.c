@@ -214,9 +214,13 @@ static void note_losses(struct restore *r, const struct audit *audit, struct poi
         t->lost_object = why ? arena_printf(&r->arena, "%s.", why) : NULL;
         out->why = out->why ?: why;
     }
-    for (size_t i = 0; i < sizeof(GROUP_TOPICS) / sizeof(*GROUP_TOPICS); i++)
-        if (group_topic(r, i))
-            out->why = find_lost_object(r, audit, group_topic(r, i), &out->oldest_ms) ?: out->why;
+    for (size_t i = 0; i < sizeof(GROUP_TOPICS) / sizeof(*GROUP_TOPICS); i++) {
+        const char *why =
+            group_topic(r, i) ? find_lost_object(r, audit, group_topic(r, i), &out->oldest_ms) : NULL;
+
+        out->why = why ?: out->why;
+        out->has_groups |= why != NULL;
+    }
 }
 
 bool restore_audit_point(struct restore *r, struct point_losses *out)

@@ -138,6 +138,28 @@ def test_a_topic_that_fails_stops_no_other(start_cluster, bucket):
     assert json.loads(result.stdout.splitlines()[-1])["closedTopics"] == 0 and numbers(new, "lost") == [0, 1, 2]
 
 
+def test_the_plan_goes_back_only_if_that_gains_records(start_cluster, bucket):
+    """All records of one topic are lost, as after `weir bucket free`. The whole points lack that topic, or have it empty."""
+    old, new = start_cluster(*QUICK, *ALONE, nodes=1), start_cluster(*QUICK, *ALONE, nodes=1)
+    fill(old, "orders")
+    await_point(bucket, old)
+    clients.create_topic(old, "clicks")
+    await_point(bucket, old)
+    before = objects_of(bucket, old, "packs")
+    write(old, "clicks", [0])
+    await_point(bucket, old)
+    lost = objects_of(bucket, old, "packs") - before
+    write(old, "orders", [3])
+    await_point(bucket, old)
+    burn_down(old)
+    for pack in lost:
+        pack.unlink()
+
+    assert "clicks-0 needs" in new.weir("restore --yes --topic clicks", "--cluster-id", old.id, code=1).stderr
+    assert "clicks-0 needs" in new.weir("restore --yes", code=1).stderr
+    assert numbers(new, "orders") == [0, 1, 2, 3]
+
+
 def test_a_tiered_topic_that_fails_leaves_the_others_their_own_records(start_cluster, bucket):
     """The topics are copied together, in the order of their ids. The first one's packs are cut off."""
     def topic_id(topic):

@@ -530,6 +530,8 @@ def test_a_restore_skips_only_the_offsets_that_it_names(start_cluster, bucket):
     assert "too short" in new.weir("restore --yes --topic tiered --as last", "--cluster-id", old.id, code=1).stderr
     losses = [restore("last")]
     packs[0].write_bytes(packs[0].read_bytes().replace(b"    ", b"   x", 1))
+    found = weir("backup", "verify", "--cluster-id", old.id, "--bucket", bucket.url, code=1)
+    assert "earliest-local" in found.stderr and "remove that object" in found.stderr
     losses.append(restore("first"))
     for folder in ("catalogs", "pages"):
         shutil.rmtree(bucket.path / old.id / folder)

@@ -198,8 +198,11 @@ static void advise(const struct verifier *x, const struct object_id *id)
                          "brokers still have.",
         [LOSS_DAMAGED] = "The cluster doesn't notice damage inside an object, and later points share it: "
                          "raise backup.generation, to upload the records again.",
-        [LOSS_DAMAGED_TIERED] = "Damage among tiered records also reaches consumers, once the brokers have "
-                                "deleted their copies."};
+        [LOSS_DAMAGED_TIERED] =
+            "Damage among tiered records also reaches consumers, once the brokers have "
+            "deleted their copies. If a replica still has all records of the damaged object (`weir "
+            "get-offsets --time earliest-local` shows where its disk begins), remove that object from the "
+            "bucket, and the replica uploads it again."};
     const char *remedies = "";
 
     for (int kind = 0; kind < LOSS_KINDS; kind++)

@@ -159,6 +159,35 @@ def test_a_complete_point_is_preferred(start_cluster, server):
     assert re.search(r"young is only in partial restore points.*\n  --point \d+ ", weir(*restore, "young", code=1).stderr)
 
 
+def test_partial_points_are_offered_where_they_help(start_cluster, server):
+    """The last complete point has lost the records of one topic. Another topic is deleted since. In the end the cluster begins anew."""
+    def plan(*words, code):
+        done = weir("restore", "--dry-run", "-b", cluster.node(1).bootstrap, *server.flags, *words, code=code)
+        return done.stdout + done.stderr
+
+    cluster = start_cluster(*QUICK, bucket=server)
+    for topic, broker in (("down", 3), ("gone", 1), ("lost", 1)):
+        clients.create_topic(cluster, topic, assignment=[[broker]])
+    write(cluster, "lost", [0])
+    await_point(server, cluster)
+    cluster.node(3).stop()
+    until("points are partial", lambda: listed(server)[-1]["state"] == "partial")
+    weir("topics", "--delete", "--topic", "gone", "-b", cluster.node(1).bootstrap)
+    until("a point lacks the deleted topic", lambda: listed(server)[-1]["topics"] == 2)
+    for name in [name for name in server.objects() if "/packs/" in name]:
+        del server.contents[name]
+    assert "are partial" not in plan("--topic", "gone", "--as", "copy", code=0)
+    assert re.search(r"lost-0 needs .*\n.* are partial: ", plan("--topic", "lost", "--as", "copy", code=1))
+
+    cluster.kill()
+    for node in cluster.nodes:
+        node.replace_disk()
+    last = listed(server)[-1]["point"]
+    cluster.start()
+    until("a new lineage begins", lambda: listed(server)[-1]["lineage"])
+    assert re.search(rf"lineage 0, .*\n  --point {last} +lineage 0, .*, partial\n", plan(code=1))
+
+
 def test_tiered_records_go_to_the_server_of_the_new_cluster(start_cluster, server):
     """The old server is only read. Its temporary key doesn't reach the new server, and copies that the cluster wouldn't see aren't made."""
     def restore(*words, code):

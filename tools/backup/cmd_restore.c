@@ -45,7 +45,8 @@ struct topic_filter {
 
 struct restore_command {
     VECTOR(struct topic_filter) filters;
-    bool may_yield; /* to a command that begins with another point meanwhile */
+    bool may_yield;   /* to a command that begins with another point meanwhile */
+    bool is_choosing; /* nothing has begun and no plan is shown, so another point may still be taken */
     struct tool *t;
     struct restore *restore;
     struct backup_source source;
@@ -225,15 +226,17 @@ static void add_point(struct tool *t, const char *cluster_id, const struct objec
     row_str(&t->rows, "time", backup_time_text(&t->arena, point->stamp.ms));
 }
 
-/* Returns a note if the points after the chosen one are partial, or else NULL. */
+/* Returns a note if the points after the chosen one are partial, and the newest has the topic of --topic. Or else NULL. */
 static const char *mention_partial_points(struct restore_command *c)
 {
     const struct object_id *last = c->points.all.n > 0 ? &c->points.all.v[c->points.all.n - 1] : NULL;
     struct arena *a = &c->t->arena;
+    const char *topic = flag_text(&c->t->flags, "topic");
     struct restore_point newest;
 
     if (!last || object_id_eq(last, &c->point) || point_read(&c->source.call, last, a, &newest) != E_OK ||
-        !point_is_partial(&newest) || !object_id_eq(&newest.last_complete, &c->point))
+        !point_is_partial(&newest) || !object_id_eq(&newest.last_complete, &c->point) ||
+        (topic && !backup_topic_lives_on(&c->source, topic, &c->point, last)))
         return NULL;
     return arena_printf(a,
                         "The points after %u are partial: %.*s. `--point %u` restores the newest, from %s.",
@@ -316,14 +319,22 @@ static void print_finished(struct tool *t, const char *cluster_id, const struct 
 
 /* ---- the command ---- */
 
+/* A plan that fails isn't shown, so its error has to mention the partial points, which may have what the complete one has lost. */
+static void report_error(struct restore_command *c, enum err err)
+{
+    const char *partial = object_is_lost(err) && c->is_choosing ? mention_partial_points(c) : NULL;
+
+    tool_fail(c->t, "%s%s%s%s", restore_why(c->restore), partial ? "\n" : "", partial ?: "",
+              c->step && err != E_INVALID_REQUEST ? "\nThe same command continues the restore." : "");
+}
+
 /* Returns false also if the command is to begin again, with the point of its rival. */
 static bool check_restore(struct restore_command *c, enum err err)
 {
     if (c->step)
         screen_progress_end(c->t);
     if (err && !(c->may_yield && restore_has_rival(c->restore)))
-        tool_fail(c->t, "%s%s", restore_why(c->restore),
-                  c->step && err != E_INVALID_REQUEST ? "\nThe same command continues the restore." : "");
+        report_error(c, err);
     c->step = NULL;
     return !err;
 }
@@ -356,8 +367,10 @@ static bool plan_and_run(struct restore_command *c, const struct restore_begun *
     const struct restore_plan *plan;
     struct tool *t = c->t;
 
+    c->is_choosing = !begun->source_id;
     if (!check_restore(c, restore_make_plan(c->restore, c->source.call.bucket, &c->point, &plan)))
         return !t->ended;
+    c->is_choosing = false;
     if (plan->is_finished) {
         print_finished(t, c->source.cluster_id, &plan->point, plan);
         return false;

@@ -138,6 +138,16 @@ static enum err read_topic_id(struct bucket_call *call, const struct object_id *
     return err;
 }
 
+bool backup_topic_lives_on(struct backup_source *s, const char *topic, const struct object_id *older,
+                           const struct object_id *newer)
+{
+    struct uuid before, after;
+
+    (void)read_topic_id(&s->call, older, topic, &before);
+    (void)read_topic_id(&s->call, newer, topic, &after);
+    return !uuid_is_zero(after) && (uuid_is_zero(before) || uuid_eq(before, after));
+}
+
 /* The receipts of release 0.3.0 name no topics, so the snapshots of its points are read, the newest first. */
 struct snapshot_search {
     struct tool *t;
@@ -230,6 +240,7 @@ struct candidate {
     const struct object_id *point;
     uint32_t lineage;
     bool is_partial;
+    const struct object_id *newest; /* if it isn't `point`, it is partial */
 };
 
 struct candidates {
@@ -249,8 +260,8 @@ static void add_candidate(struct backup_source *s, const struct lineage *l, cons
 
         is_usable = backup_source_check(s, object_is_lost(err) ? E_OK : err) && !uuid_is_zero(id);
     }
-    *vector_add(&s->t->arena, to) =
-        (struct candidate){&l->points.v[is_usable ? complete : newest], l->number, !is_usable};
+    *vector_add(&s->t->arena, to) = (struct candidate){&l->points.v[is_usable ? complete : newest], l->number,
+                                                       !is_usable, &l->points.v[newest]};
 }
 
 /* A running producer may have created the deleted topic again. Only the operator knows which of the two is meant. */
@@ -285,8 +296,13 @@ static void ask_for_point(struct backup_source *s, const struct candidates *all,
     const struct candidate *newest = &all->v[0], *oldest = &all->v[all->n - 1];
     const char *lines = "";
 
-    for (int i = all->n - 1; i >= 0; i--)
-        lines = arena_printf(&t->arena, "%s\n  %s", lines, describe_candidate(s, &all->v[i]));
+    for (int i = all->n - 1; i >= 0; i--) {
+        const struct candidate *c = &all->v[i], partial = {c->newest, c->lineage, .is_partial = true};
+
+        lines = arena_printf(&t->arena, "%s\n  %s", lines, describe_candidate(s, c));
+        if (c->newest != c->point)
+            lines = arena_printf(&t->arena, "%s\n  %s", lines, describe_candidate(s, &partial));
+    }
     if (all->n == 1)
         tool_fail(t,
                   "%s only in partial restore points, which may lack records and parts of transactions. The "

@@ -25,6 +25,10 @@ bool backup_find_point(struct backup_source *s, const struct folder_points *poin
 bool backup_find_point_to_restore(struct backup_source *s, const struct folder_points *points,
                                   const char *topic, struct object_id *out);
 
+/* True if the newer point has the topic, and not just another one with its name. It reports no error. */
+bool backup_topic_lives_on(struct backup_source *s, const char *topic, const struct object_id *older,
+                           const struct object_id *newer);
+
 /* The bytes of all records, tiered or not. */
 static inline int64_t backup_summary_bytes(const struct point_summary *summary)
 {

@@ -120,6 +120,10 @@ def test_a_deleted_topic_is_found_with_a_few_requests(start_cluster, server):
     assert "no restore point" in plan("mistyped", code=1).stderr
 
 
+def test_a_second_topic_is_refused():
+    assert "takes one topic" in weir("restore", "--topic", "a", "--topic", "b", code=2).stderr
+
+
 def test_the_operator_chooses_among_lineages(start_cluster, server):
     """The cluster begins again on empty disks, with the same id."""
     cluster = start_cluster(*QUICK, *ALONE, nodes=1, bucket=server)

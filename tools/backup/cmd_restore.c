@@ -443,6 +443,10 @@ void cmd_restore(struct tool *t)
         .avoids_losses = !point,
         .patience_ms = PATIENCE_MS};
 
+    if (flag_list(&t->flags, "topic")->times > 1) {
+        tool_usage(t, "--topic takes one topic; run the command once for each");
+        return;
+    }
     if (options.new_name &&
         (!options.topic || !topic_name_ok(SLICE(options.new_name)) ||
          topic_is_internal(SLICE(options.new_name)) || strcmp(options.new_name, METADATA_TOPIC) == 0)) {

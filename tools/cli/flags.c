@@ -99,6 +99,7 @@ static bool value_consume(const struct flag *row, struct flag_value *v, const ch
     bool more = *at + 1 < argc && !is_flag(argv[*at + 1]);
 
     v->given = true;
+    v->times++;
     if (row->kind == FLAG_BOOL) {
         if (joined)
             bytes_printf(why, "--%s takes no value", row->name);

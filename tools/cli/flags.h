@@ -36,6 +36,7 @@ struct flag {
 
 struct flag_value {
     bool given;
+    int times; /* on the command line */
     const char *text;
     int64_t number;
     const char **list;

@@ -49,7 +49,7 @@ static void report_tiered_damage(struct verification *v, const struct need *need
     lost = range_intersection(lost, all);
     bytes_printf(&why, "%s", result->why);
     if (lost.first != all.first || lost.end != all.end)
-        bytes_printf(&why, "; a restore with --skip-damaged loses the whole object, offsets %lld to %lld",
+        bytes_printf(&why, "; a restore into tiered storage loses the whole object, offsets %lld to %lld",
                      (long long)all.first, (long long)all.end - 1);
     bytes_add(&why, "", 1);
     if (range_is_empty(lost))

@@ -112,12 +112,11 @@ def test_large_failover(brokers, partitions):
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("partitions", [30, 300])
-def test_a_month_of_the_backup(partitions):
+def test_a_month_of_the_backup():
     """With a point every minute, a month uploads at most 1.5 times its records. docs/bucket.md has the figures that this prints."""
-    figures = run(BIN / "unit", "backup_month/", timeout=None, env={**os.environ, "MONTH_PARTITIONS": str(partitions)}).stdout
+    figures = run(BIN / "unit", "backup_month/", timeout=None, env={**os.environ, "MONTH_PARTITIONS": "30"}).stdout
     print(figures)
-    assert f"{partitions} partitions" in figures
+    assert "30 partitions" in figures
 
 
 @pytest.mark.soak

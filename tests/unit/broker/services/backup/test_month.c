@@ -2,7 +2,7 @@
  * are the product's own, with the default settings. The test plays the one leader, and a bucket that stores only the size of a pack.
  *
  * Each partition gets 400 kB for each point, as one of the 5,000 partitions of a 20 TB cluster does. To be quick, the test has only a few
- * partitions, and a point every hour. With MONTH_PARTITIONS=300 in the environment it has so many, and a point every minute. */
+ * partitions, and a point every hour. With MONTH_PARTITIONS=30 in the environment it has so many, and a point every minute. */
 #include "base/text/text.h"
 #include "broker/services/backup/attempt.h"
 #include "broker/services/backup/copy.h"

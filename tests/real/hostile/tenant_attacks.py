@@ -62,6 +62,8 @@ def borrow(codec, request, ids, keys, epoch):
     ids = dict(ids, Records=transactional_batch(ids["producerId"], epoch(ids["ProducerEpoch"], 32767)))
     for place in places(codec, request):
         f = place.field
+        if f.is_struct():  # the Records of RestoreMetadata are no batches
+            continue
         if key := next((key for key in keys if key in (f.name, f.entity)), None):
             request = changed(request, place.path, [ids[key]] if f.array else ids[key])
         elif "producerId" in keys and f.name.endswith(("ProducerEpoch", "MemberEpoch", "GenerationId", "SessionEpoch")):

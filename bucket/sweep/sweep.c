@@ -118,8 +118,10 @@ static enum err find_roots(struct sweep *s, const struct image *image)
     struct point_ids *drafts = &s->old_roots;
     enum err err;
 
-    if ((err = drafts_list(s->call, &s->arena, drafts)) ||
-        (err = points_list(s->call, &s->arena, &s->points)) ||
+    if ((err = drafts_list(s->call, &s->arena, drafts)))
+        return err;
+    s->complete_point = s->find_reported_point ? s->find_reported_point(s) : 0;
+    if ((err = points_list(s->call, &s->arena, &s->points)) ||
         (s->points.n > 0 && (err = read_lineage(s, image))))
         return err;
     const struct point_ids own = {.v = s->points.n ? s->points.v + s->n_older : NULL,

@@ -48,8 +48,8 @@ struct sweep {
     struct sweep_settings settings;
     struct sweep_watch *watch;
     int64_t began; /* io_clock() before the first image was asked for */
-    /* The number of the point that the brokers report as complete at that time. 0: none. */
-    uint32_t complete_point;
+    /* Returns the number of the point that the brokers report as complete by now, or 0. May be NULL. */
+    uint32_t (*find_reported_point)(const struct sweep *s);
 
     /* Results. */
     char hold[BUCKET_WHY_MAX]; /* empty: there is none */
@@ -71,6 +71,7 @@ struct sweep {
     struct point_ids old_roots;            /* old drafts, and expired points with or without a receipt */
     int first_kept;                        /* among the points of the newest lineage */
     struct object_id draft, last_complete; /* the draft is newer than all points; each may be no object */
+    uint32_t complete_point;               /* that was reported before the points were listed */
     bool had_damage, is_damage_the_error;
     bool is_backup_over; /* it has been turned off for backup.retention.ms */
     bool has_news;       /* for the state */

@@ -144,6 +144,9 @@ static void on_step_done(struct msg *call)
         end_round(s);
         return;
     }
+    if (s->sweep.is_audited &&
+        s->sweep.damage.why.len > 0) /* the operator needn't wait for the round's end */
+        bucket_problem_set(s->serving->node, BUCKET_SWEEP, s->sweep.roots_why);
     s->step = CONCLUDING;
     fresh_image_await(&s->fresh, s->serving, on_fresh_image);
 }
@@ -176,11 +179,18 @@ static void on_fresh_image(struct msg *call)
     }
 }
 
+static uint32_t find_reported_point(const struct sweep *sweep)
+{
+    const struct sweeper *s = container_of(sweep, const struct sweeper, sweep);
+    const struct complete_point point = complete_point_get(s->serving->node);
+
+    return point.state == POINT_KNOWN && sweep->settings.interval_ms > 0 ? point.number : 0;
+}
+
 static void on_timer(struct timer *timer)
 {
     struct sweeper *s = container_of(timer, struct sweeper, timer);
     struct node *node = s->serving->node;
-    const struct complete_point point = complete_point_get(node);
 
     if (s->doubt == DOUBT_WAITS) {
         s->doubt = DOUBT_OVER;
@@ -188,16 +198,12 @@ static void on_timer(struct timer *timer)
         s->step = SURVEYING;
         atomic_store(&s->canceled, false);
         s->call = (struct bucket_call){.bucket = node->bucket, .heap = node->heap, .canceled = &s->canceled};
-        s->sweep =
-            (struct sweep){.call = &s->call,
-                           .cluster_id = node->cluster_id,
-                           .settings.grace_ms = config_int(node->config, C_bucket_grace_ms),
-                           .watch = &s->watch,
-                           .complete_point = point.state == POINT_KNOWN &&
-                                                     config_int(s->serving->config, C_backup_interval_ms) > 0
-                                                 ? point.number
-                                                 : 0,
-                           .began = io_clock(node->io)};
+        s->sweep = (struct sweep){.call = &s->call,
+                                  .cluster_id = node->cluster_id,
+                                  .settings.grace_ms = config_int(node->config, C_bucket_grace_ms),
+                                  .watch = &s->watch,
+                                  .find_reported_point = find_reported_point,
+                                  .began = io_clock(node->io)};
     }
     fresh_image_await(&s->fresh, s->serving, on_fresh_image);
 }

@@ -342,12 +342,17 @@ BUCKET_TEST(bucket_sweep, ends_damage_during_a_hold)
     CHECK(is_held() && exists(s.runs[2].index.id));
 }
 
+static uint32_t report_point_7(const struct sweep *s)
+{
+    return 7;
+}
+
 /* The point that the brokers report may itself be lost. */
 BUCKET_TEST(bucket_sweep, misses_the_reported_point)
 {
     CHECK(!sweep_times(1) && !bucket_wait(&w.call, QUARTER_MS));
     struct sweep s = new_round(&watch);
-    s.complete_point = 7;
+    s.find_reported_point = report_point_7;
     CHECK(!sweep_survey(&s, w.image) && sweep_conclude(&s, w.image) == E_NOENT && s.damage.point == 7);
     sweep_drop(&s);
 }

@@ -286,7 +286,7 @@ bool restore_change_topics(struct restore *r, struct topic_list topics, enum res
 const struct restored_topic *restore_check_names(struct restore *r);
 bool restore_create_topics(struct restore *r);
 /* earlier.c */
-/* Returns the id of the label's cluster. NULL: it is no label. */
+/* Returns the cluster id in a label such as "CLUSTER/POINT", or NULL if the text isn't such a label. */
 const char *restore_parse_label(struct restore *r, struct slice label, struct object_id *point);
 bool restore_plan_finished(struct restore *r);
 /* The restore of the whole cluster has reached `stage` with the point of `label`. */

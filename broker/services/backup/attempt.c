@@ -584,7 +584,8 @@ static void take_copy(struct attempt *a, struct attempt_leader *l)
 
 /* ---- renewals ---- */
 
-/* Returns whether there are any. It begins at a random entry, so that each gets its turn if the budget is too small for all. */
+/* Returns true if any renewal is under way. The search begins at a random partition, so that each partition gets its turn even if the
+ * budget is too small for all. */
 static bool begin_renewals(struct attempt *a)
 {
     const int64_t retention_ms = config_int(a->metadata->config, C_backup_retention_ms);

@@ -617,7 +617,8 @@ BUCKET_TEST(backup_attempt, discards_only_what_no_other_topic_needs)
     end_owner();
 }
 
-/* A draft stays until the next sweep, also if points follow it. Those points can restore a topic that it has, and that was deleted since. */
+/* An old draft stays in the bucket until the next sweep. A deleted topic in that draft may also be in later points, so freeing another
+ * topic must spare its packs. */
 BUCKET_TEST(backup_attempt, discards_no_other_deleted_topic)
 {
     struct discard d;

@@ -116,12 +116,20 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
     return E_OK;
 }
 
+/* A leader may have been replaced without knowing it, and its successor may have the batches that it misses. */
+static bool is_gap_certain(struct partition *p)
+{
+    enum { CONFIRMATION_MS = 5000 };
+
+    return !are_gaps_expected(p) && partition_confirm_end(p->all, p, log_end(p->log) + 1, CONFIRMATION_MS);
+}
+
 enum err partition_note_produce(struct partition *p, enum err err)
 {
     if (err == E_NOT_ENOUGH_REPLICAS || err == E_NOT_LEADER_OR_FOLLOWER ||
         (err && err_wire(err) == err_wire(E_KAFKA_STORAGE_ERROR)))
         expect_gaps(p);
-    return err == E_OUT_OF_ORDER_SEQUENCE_NUMBER && are_gaps_expected(p) ? E_NOT_ENOUGH_REPLICAS : err;
+    return err == E_OUT_OF_ORDER_SEQUENCE_NUMBER && !is_gap_certain(p) ? E_NOT_ENOUGH_REPLICAS : err;
 }
 
 int32_t partition_pause_ms(const struct partition *p, size_t appended)

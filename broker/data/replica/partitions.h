@@ -91,7 +91,7 @@ void partition_note_deleted(struct partition *p, int64_t offset);
 int64_t partition_confirmed_start(const struct partition *p); /* as in struct follow_source */
 /* True while the log may have lost its first segments, which another replica has. No reader may move on to its start yet. */
 bool partition_start_is_unconfirmed(const struct partition *p);
-/* True if this leader may tell a consumer that the partition ends before `offset` (replication.h). If not, waiting fetches are woken
+/* True if this leader may tell a client that the partition ends before `offset` (replication.h). If not, waiting fetches are woken
  * when it may. */
 bool partition_confirm_end(struct partitions *ps, struct partition *p, int64_t offset, int64_t valid_ms);
 

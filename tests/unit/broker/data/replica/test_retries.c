@@ -191,6 +191,14 @@ static void refuse_a_batch(struct world *w)
 static void (*const REFUSALS[])(struct world *w) = {refuse_a_batch, kill_leader,
                                                     fail_over_to_restarted_follower};
 
+/* The first attempt has the followers confirm their leader, so the producer's retry gets the error. */
+static void check_gap_is_reported(struct world *w)
+{
+    (void)send_batch(w, IN_FLIGHT + 1);
+    three_nodes_run(&w->nodes, 100);
+    CHECK_EQ(err_of_wire(send_batch(w, IN_FLIGHT + 1).error_code), E_OUT_OF_ORDER_SEQUENCE_NUMBER);
+}
+
 /* A gap that the broker's own refusal may have caused gets a retriable error. A producer that goes on with the gap learns of it. */
 TEST_EACH(retries, a_gap_after_a_refusal_is_retriable, REFUSALS)
 {
@@ -202,8 +210,27 @@ TEST_EACH(retries, a_gap_after_a_refusal_is_retriable, REFUSALS)
         CHECK_EQ(err_of_wire(send_batch(&w, IN_FLIGHT + 1).error_code), E_NOT_ENOUGH_REPLICAS);
         three_nodes_run(&w.nodes, 3000);
     }
-    CHECK_EQ(err_of_wire(send_batch(&w, IN_FLIGHT + 1).error_code), E_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    check_gap_is_reported(&w);
     check_retries_and_end(&w);
+}
+
+/* A leader that hears from no other node may have a successor, which has the missing batch. So the gap is no fatal error yet. */
+TEST(retries, a_leader_in_doubt_reports_no_gap)
+{
+    struct world w;
+
+    begin(&w);
+    three_nodes_run(&w.nodes, SETTLE_MS);
+    sim_pause(w.nodes.sim, 2, true);
+    sim_pause(w.nodes.sim, 3, true);
+    for (int i = 0; i < 10; i++) {
+        CHECK_EQ(err_of_wire(send_batch(&w, IN_FLIGHT + 1).error_code), E_NOT_ENOUGH_REPLICAS);
+        three_nodes_run(&w.nodes, 1000);
+    }
+    sim_pause(w.nodes.sim, 2, false);
+    sim_pause(w.nodes.sim, 3, false);
+    three_nodes_run(&w.nodes, SETTLE_MS);
+    three_nodes_drop(&w.nodes);
 }
 
 /* A new topic's leader may have refused a producer's first batch, so the second has to wait. A forgotten producer goes on after seconds. */

@@ -138,7 +138,6 @@ enum err mark_point(struct marks *m, const struct object_id *id, struct object_i
 {
     const struct object_id receipt = point_receipt(id);
     struct restore_point point;
-    char cause[BUCKET_WHY_MAX];
     struct arena a;
 
     arena_init(&a, m->call->heap, SIZE_MAX);
@@ -153,11 +152,5 @@ enum err mark_point(struct marks *m, const struct object_id *id, struct object_i
     for (int i = 0; !err && i < point.partitions.n; i++)
         err = mark_catalog(m, &point.partitions.v[i].catalog);
     arena_drop(&a);
-    if (id->kind != OBJECT_POINT || !object_is_lost(err))
-        return err;
-    memcpy(cause, m->call->why, sizeof(cause));
-    return bucket_fail(
-        m->call, err,
-        "restore point %u can't be read (if that lasts, `weir backup delete --point %u` gives it up): %s",
-        point_number(id), point_number(id), cause);
+    return err;
 }

@@ -110,7 +110,7 @@ static enum err read_lineage(struct sweep *s, const struct image *image)
     s->last_complete = point_is_partial(&point) ? point.last_complete : *newest;
     while (s->n_older < s->points.n && (!is_known || point_number(&s->points.v[s->n_older]) < point.lineage))
         s->n_older++;
-    return object_is_lost(err) ? E_OK : err; /* mark_point() reports that */
+    return object_is_lost(err) ? E_OK : err; /* mark_kept_point() reports that */
 }
 
 static enum err find_roots(struct sweep *s, const struct image *image)
@@ -162,6 +162,23 @@ static enum err mark_unconfirmed(struct sweep *s, struct marks *m)
     return E_OK;
 }
 
+/* Only the operator may give up a point that can't be read: the objects behind the lost one may be all that is left of a cluster. Many
+ * points share a page, and those of an old lineage never expire. So for such a point the message also names the command for all of them. */
+static enum err mark_kept_point(struct sweep *s, struct marks *m, int i)
+{
+    const uint32_t number = point_number(&s->points.v[i]);
+    struct object_id previous;
+    const enum err err = mark_point(m, &s->points.v[i], &previous);
+
+    if (!object_is_lost(err))
+        return err ?: check_listed(s, &previous);
+    return bucket_fail(
+        s->call, err,
+        "restore point %u can't be read (if that lasts, `weir backup delete --point %u` gives it up%s): %s",
+        number, number, i < s->n_older ? ", and `--lineage` its whole old lineage" : "",
+        arena_str(&s->arena, SLICE(s->call->why)));
+}
+
 static enum err mark_roots(struct sweep *s, struct marks *m, const struct image *image)
 {
     struct object_id previous, *newest = &s->state.newest_point;
@@ -173,7 +190,7 @@ static enum err mark_roots(struct sweep *s, struct marks *m, const struct image 
     for (int i = 0; i < s->points.n; i++) {
         if (has_expired(s, i))
             s->n_expired++;
-        else if ((err = mark_point(m, &s->points.v[i], &previous)) || (err = check_listed(s, &previous)))
+        else if ((err = mark_kept_point(s, m, i)))
             return err;
     }
     if (s->draft.kind)

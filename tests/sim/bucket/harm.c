@@ -151,7 +151,7 @@ static bool is_set_aside(const struct bucket_judge *j, int node, const struct kn
     return false;
 }
 
-/* A node that has read the pack has found it by some catalog, so a later catalog was lost only after that check. */
+/* A node that has read the pack, or has put it back, has found it by some catalog. No check can foresee the loss of a later catalog. */
 static void check_offload(const struct bucket_judge *j, const struct judged_tier *t,
                           const struct viewed_partition *p, int node, const struct stored_segment *s)
 {

@@ -433,7 +433,7 @@ static void on_request(void *arg, int node, enum s3_action action, const char *k
         follow_sweeper(j, node, action, key + strlen(folder), content);
     struct stored_object *o = stored_object_named(&j->objects, key);
 
-    if (o && action == S3_GET && bucket_judge_can_read(j, o))
+    if (o && (action == S3_GET ? bucket_judge_can_read(j, o) : action == S3_PUT && o->harmed_ns))
         o->readers |= NODE_BIT(node);
     if (!is_change)
         return;
@@ -479,7 +479,7 @@ void bucket_judge_note_harm(struct bucket_judge *j, int64_t until_ns)
         history_tell(j->history, "points", "HARM to %s, which %s needs", o->key,
                      o->needs ? o->needed_by : "no root");
         o->harmed_ns = now_ns(j);
-        if (o->kind == STORED_POINT && !o->receipt && !is_stored(j, o))
+        if (o->kind == STORED_POINT && !o->receipt && !o->is_inherited && !is_stored(j, o))
             count_unconfirmed_needs(j, o, -1);
         tally_add(TALLY_bucket_needed_objects_harmed, o->needs > 0);
     }

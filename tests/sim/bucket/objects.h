@@ -30,7 +30,7 @@ struct stored_object {
     int64_t needed_ns;              /* last, or else when it was written */
     const char *needed_by;
     int64_t harmed_ns;  /* when the bucket last lost, archived or hid it; 0: never */
-    uint32_t readers;   /* the nodes that have read it */
+    uint32_t readers;   /* the nodes that have read it, or have put it back after a harm */
     bool is_in_a_point; /* one has led to it */
     bool is_cut_off;    /* a point has led to it through a harmed object */
     bool is_inherited;  /* an earlier cluster with the same id has written it */

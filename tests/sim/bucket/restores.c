@@ -509,6 +509,8 @@ void bucket_restore_cluster(const struct bucket_world *ended)
     if (!w.has_new_id)
         bucket_judge_inherit(&w.judge, &ended->judge, &folder);
     await_new_cluster(&w);
+    if (!w.has_new_id)
+        bucket_client_start(&w.clients, "operator", client_give_up_old_points, &w);
     if (!w.has_new_id && releases_first)
         let_sweeper_work(&w);
     restore_point(&r, bucket_world_below(&w, w.n > 1 ? 4 : 2));

@@ -2,7 +2,6 @@
  * whole and tidy, and a random point is restored. history.h, judge.h, status.c and restores.c have the other demands. */
 #include "tests/sim/tally.h"
 #include "world.h"
-#include <stdlib.h>
 
 enum { USES_BOTH, ONLY_TIERS, ONLY_BACKS_UP, USES }; /* the remainder of the seed */
 
@@ -25,23 +24,6 @@ static const char *find_unswept_harm(struct bucket_world *w)
     return w->status.asked_ns < w->judge.swept_ns ? "status wasn't asked" : NULL;
 }
 
-/* Nothing is removed while an older point can't be read. That ends when the point expires, or when the operator does what status advises. */
-static void delete_unreadable_point(struct bucket_world *w)
-{
-    static const char advice[] = "weir backup delete --point ";
-    const char *command = strstr(w->status.warning, advice);
-
-    for (const struct judged_point *p = w->judge.points.v;
-         command && p < w->judge.points.v + w->judge.points.n; p++)
-        if (!p->is_root && s3_server_find(w->server, p->object->key) &&
-            atoi(strrchr(p->object->key, '/') + 1) == atoi(command + strlen(advice))) {
-            history_tell(w->history, "", "OPERATOR deletes %s", p->root.name);
-            s3_server_remove(w->server, p->object->key);
-            bucket_judge_note_harm(&w->judge, sim_now(w->s));
-            tally_add(TALLY_bucket_unreadable_points_deleted, 1);
-        }
-}
-
 /* The cluster must mend all by itself, except that the operator puts back the only copy of tiered records, from the bucket's versions. */
 static const char *find_doubt(struct bucket_world *w)
 {
@@ -53,7 +35,7 @@ static const char *find_doubt(struct bucket_world *w)
     if (bucket_world_find_abandoned(w))
         return NULL;
     if (w->status.warning && w->retention_ms == LONG_RETENTION_MS)
-        delete_unreadable_point(w);
+        bucket_delete_unreadable_point(w, w->status.warning);
     if (w->status.warning)
         return w->status.warning;
     return w->backs_up && w->status.vouched_began_ns < w->calm_ns ? "status shows no new point" : NULL;

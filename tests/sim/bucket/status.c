@@ -10,6 +10,7 @@
 #include "config/settings.h"
 #include "tests/sim/tally.h"
 #include "world.h"
+#include <stdlib.h>
 
 enum { PAUSE_MS = 1200, CLOCKS_DIFFER_MS = 5, MESSAGE_MS = 200, OLD_INTERVALS = 6, NOTICE_MS = 3000 };
 
@@ -85,6 +86,44 @@ static const struct NodeStatusResponse *ask_node(struct bucket_client *c, struct
         out->bucket.failure.len = 0;
     arena_take(a, &c->caller.ask.arena);
     return out;
+}
+
+/* ---- its advice ---- */
+
+void bucket_delete_unreadable_point(struct bucket_world *w, const char *warning)
+{
+    static const char advice[] = "weir backup delete --point ";
+    const char *command = strstr(warning, advice);
+
+    for (int i = 0; command && i < w->judge.objects.n; i++) {
+        const struct stored_object *o = w->judge.objects.v[i];
+        const bool is_damaged = o->is_inherited ? o->needs == 0 : o->receipt && o->receipt->needs == 0;
+
+        if (o->kind == STORED_POINT && is_damaged && s3_server_find(w->server, o->key) &&
+            atoi(strrchr(o->key, '/') + 1) == atoi(command + strlen(advice))) {
+            history_tell(w->history, "", "OPERATOR deletes %s", o->key);
+            s3_server_remove(w->server, o->key);
+            bucket_judge_note_harm(&w->judge, sim_now(w->s));
+            tally_add(TALLY_bucket_unreadable_points_deleted, 1);
+        }
+    }
+}
+
+void client_give_up_old_points(struct bucket_client *c)
+{
+    struct bucket_world *w = c->arg;
+    struct arena a;
+
+    c->name = NULL; /* nobody waits for its end */
+    arena_init(&a, c->caller.ask.arena.heap, SIZE_MAX);
+    for (;; client_sleep(c, PAUSE_MS)) {
+        const struct NodeStatusResponse *report = ask_node(c, &a, 1 + client_below(c, w->n));
+        const char *problem = report ? arena_str(&a, report->bucket.sweep_problem) : "";
+
+        if (strstr(problem, "old lineage"))
+            bucket_delete_unreadable_point(w, problem);
+        arena_reset(&a);
+    }
 }
 
 /* ---- the demands ---- */

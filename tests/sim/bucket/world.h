@@ -70,6 +70,12 @@ void bucket_world_await_clients(struct bucket_world *w);                        
 void bucket_world_await_sweep(struct bucket_world *w);
 const char *bucket_world_find_unswept(struct bucket_world *w); /* what that waits for, as of calm_ns */
 
+/* ---- status.c ---- */
+
+/* Nothing is removed while a point can't be read. This does what such a warning advises, unless the judge finds that point whole. */
+void bucket_delete_unreadable_point(struct bucket_world *w, const char *warning);
+void client_give_up_old_points(struct bucket_client *c); /* does so for the points of an old lineage */
+
 /* ---- faults.c ---- */
 
 void bucket_faults_draw(struct bucket_world *w); /* how the bucket behaves from now on */

@@ -177,6 +177,7 @@ static const struct column query_columns[] = {
     {"late", "recordsLate", count, EXTENDED},
     {"creator", "creator", text, EXTENDED},
     {"statement", "statementText", statement, EXTENDED},
+    {"gaps", "acceptedGaps", text, EXTENDED},
     {0},
 };
 static const struct column function_columns[] = {

@@ -1,7 +1,9 @@
 /* A report's key is the name of the query's state topic. Its value is JSON (version 1), or null once the query is gone:
  *
  *   {"version":1, "id":…, "server":…, "headless":…, "state":…, "time":…, "lag":…, "read":…, "written":…, "skipped":…, "failed":…, "late":…,
- *    "error":…, "errorTime":…, "inputs":[{"topic":…, "position":…}]} */
+ *    "error":…, "errorTime":…, "inputs":[{"topic":…, "position":…}], "acceptedGaps":…}
+ *
+ * "acceptedGaps" may be missing. */
 #include "sql/common/report.h"
 #include "base/text/json_doc.h"
 
@@ -46,6 +48,8 @@ void sql_report_save(struct bytes *out, const struct sql_report *r)
         json_close(&j, '}');
     }
     json_close(&j, ']');
+    if (r->accepted_gaps)
+        json_str(&j, "acceptedGaps", r->accepted_gaps);
     json_close(&j, '}');
 }
 
@@ -79,6 +83,7 @@ static bool load_report(struct arena *a, struct slice key, const struct doc *sav
                    get_number(saved, "failed"), get_number(saved, "late")},
         .error = get_text(a, saved, "error"),
         .error_ms = get_number(saved, "errorTime"),
+        .accepted_gaps = get_text(a, saved, "acceptedGaps"),
     };
     for (int i = 0; (input = doc_at(doc_get(saved, "inputs"), i)); i++)
         *vector_add(a, &out->inputs) =

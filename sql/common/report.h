@@ -35,6 +35,7 @@ struct sql_report {
     struct sql_counts counts;
     const char *error; /* the last one, also if the query runs again; NULL: none */
     int64_t error_ms;
+    const char *accepted_gaps; /* describes the input that the query has gone on without; NULL: none */
     VECTOR(struct sql_report_input {
         const char *topic;
         int64_t position; /* the sum of the next offsets of its partitions */

@@ -1,7 +1,9 @@
 /* The stored form is JSON (version 1). Sources are as in formats/source.h, and types as sql_type_text() prints them.
  *
  *   {"version":1, "id":…, "stateTopic":…, "text":…, "creator":…, "creatorHost":…, "types":{name:type}, "inputs":[source], "sink":source,
- *    "settings":{name:value}, "starts":[[input, partition, offset]]} */
+ *    "settings":{name:value}, "starts":[[input, partition, offset]], "acceptedGap":…}
+ *
+ * "acceptedGap" may be missing. weir 0.3.0 ignores it, and so stops at that gap. */
 #include "sql/running/definition.h"
 #include "base/text/text.h"
 #include "metadata/topic_name.h"
@@ -171,6 +173,7 @@ struct sql_definition *sql_definition_copy(struct arena *a, const struct sql_def
     copy->text = copy_text(a, d->text);
     copy->creator = copy_text(a, d->creator);
     copy->creator_host = copy_text(a, d->creator_host);
+    copy->accepted_gap = copy_text(a, d->accepted_gap);
     copy->sink = sql_source_copy(a, d->sink);
     for (int i = 0; i < d->types.n; i++)
         *vector_add(a, &copy->types) = (struct sql_field){.name = copy_text(a, d->types.v[i].name),
@@ -219,6 +222,8 @@ void sql_definition_save(struct json *j, const char *name, const struct sql_defi
         json_close(j, ']');
     }
     json_close(j, ']');
+    if (d->accepted_gap)
+        json_str(j, "acceptedGap", d->accepted_gap);
     json_close(j, '}');
     arena_drop(&a);
 }
@@ -281,6 +286,7 @@ struct sql_definition *sql_definition_load(struct arena *a, const struct doc *sa
     d->text = copy_text(a, doc_str(doc_get(saved, "text")));
     d->creator = copy_text(a, doc_str(doc_get(saved, "creator")));
     d->creator_host = copy_text(a, doc_str(doc_get(saved, "creatorHost")));
+    d->accepted_gap = copy_text(a, doc_str(doc_get(saved, "acceptedGap")));
     /* The state's topic names a file, and is deleted with the query. */
     if (version > VERSION)
         sql_fail(e, "a newer version of weir has stored this query; use that version");

@@ -2,6 +2,8 @@
 #pragma once
 #include "sql/flow/plan.h"
 
+enum { SQL_GAP_NAME_LEN = 8 }; /* in hex digits */
+
 struct sql_start {
     int input;
     struct sql_offset at;
@@ -18,6 +20,7 @@ struct sql_definition {
     struct properties settings; /* those of SET that concern it */
     /* With 'auto.offset.reset' = 'latest': where its streams ended when it was created. Other partitions are read from their start. */
     VECTOR(struct sql_start) starts;
+    const char *accepted_gap; /* the name in its last RESUME … ACCEPT GAP (gap.h); NULL: none */
 };
 
 /* Parses and plans the text with the definition's own sources. */

@@ -10,6 +10,7 @@ enum sql_problem {
     SQL_PROBLEM_WRITING,
     SQL_PROBLEM_ENCODING,
     SQL_PROBLEM_TIME, /* a row is late, or a result's time was changed; it counts as neither skipped nor failed */
+    SQL_PROBLEM_GAP, /* gap.h; only the processing log gets it */
 };
 
 struct sql_driver {

@@ -278,10 +278,14 @@ bool sql_store_put(struct sql_store *s, const char *key, const char *value, stru
 
     assert_open(s);
     ASSERT(key[0] == '#');
-    if (!prepare(s, "INSERT INTO state VALUES (?1, ?2) ON CONFLICT DO UPDATE SET value = ?2", &replace, e))
+    if (!prepare(s,
+                 value ? "INSERT INTO state VALUES (?1, ?2) ON CONFLICT DO UPDATE SET value = ?2"
+                       : "DELETE FROM state WHERE key = ?1",
+                 &replace, e))
         return false;
     bind_bytes(replace, 1, SLICE(key));
-    bind_bytes(replace, 2, SLICE(value));
+    if (value)
+        bind_bytes(replace, 2, SLICE(value));
     sqlite3_step(replace);
     return finalize(s, replace, e);
 }

@@ -61,7 +61,7 @@ bool sql_store_create_topic(struct sql_cluster *cluster, struct arena *a, const 
 bool sql_store_open(struct sql_store *s, struct sql_error *e);
 void sql_store_close(struct sql_store *s); /* discards what isn't committed; a closed store is fine */
 
-/* These functions are for rows of text whose key begins with '#'. *value is NULL if there is no such row. */
+/* These functions are for rows of text whose key begins with '#'. A value of NULL means that there is no such row. */
 bool sql_store_get(struct sql_store *s, struct arena *a, const char *key, const char **value,
                    struct sql_error *e);
 bool sql_store_put(struct sql_store *s, const char *key, const char *value, struct sql_error *e);

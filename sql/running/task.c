@@ -1,4 +1,4 @@
-/* A persistent query. Beside the rows of its flow and of positions.c, its store has these:
+/* A persistent query. Beside the rows of its flow, of positions.c and of gap.c, its store has these:
  *
  *   #first        the definition of its first run. It has a transaction of its own, so that it is the first row of the topic
  *   #current      the definition of its last run, if it has ever changed
@@ -17,8 +17,7 @@
 #include "sql/running/task.h"
 #include "base/check.h"
 #include "base/text/text.h"
-#include "sql/running/positions.h"
-#include "sql/running/processing_log.h"
+#include "sql/running/gap.h"
 #include "sql/running/sink.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -95,6 +94,12 @@ static void note_progress(struct sql_task *t)
     }
 }
 
+static void note_gaps(struct sql_task *t, const char *accepted)
+{
+    if (accepted && strcmp(accepted, t->report.accepted_gaps ?: "") != 0)
+        t->report.accepted_gaps = arena_str(&t->arena, SLICE(accepted));
+}
+
 /* A task that has never started repeats what the last process has reported. */
 static void inherit_progress(struct sql_task *t)
 {
@@ -107,6 +112,7 @@ static void inherit_progress(struct sql_task *t)
     const struct sql_report *last = sql_status_find(&reports, t->definition->state_topic);
 
     t->report.counts = last->counts;
+    note_gaps(t, last->accepted_gaps);
     for (int i = 0; i < last->inputs.n && i < t->definition->inputs.n; i++)
         *vector_add(&t->arena, &t->report.inputs) =
             (struct sql_report_input){t->definition->inputs.v[i]->topic, last->inputs.v[i].position};
@@ -334,14 +340,6 @@ static bool settle_partitions(struct sql_task *t, struct sql_error *e)
     return true;
 }
 
-static bool check_inputs(struct sql_task *t, const struct sql_positions *positions, struct sql_error *e)
-{
-    for (int i = 0; i < t->definition->inputs.n; i++)
-        if (!sql_positions_check(&t->store, &t->scratch, t->definition->inputs.v[i]->topic, &positions[i], e))
-            return false;
-    return true;
-}
-
 static bool open_inputs(struct sql_task *t, const struct sql_definition *first, struct sql_error *e)
 {
     struct run *run = t->run;
@@ -351,18 +349,31 @@ static bool open_inputs(struct sql_task *t, const struct sql_definition *first, 
     run->saved = arena_alloc(&run->arena, n * sizeof(*run->saved));
     run->topic_ids = arena_alloc(&run->arena, n * sizeof(*run->topic_ids));
     for (int i = 0; i < n; i++) {
-        if (!sql_positions_load(&t->store, &run->arena, i, &run->saved[i], e) ||
-            !sql_positions_find_id(&t->store, &t->scratch, i, t->definition->inputs.v[i]->topic,
-                                   &run->saved[i], &run->topic_ids[i], e))
+        if (!sql_positions_load(&t->store, &t->scratch, i, &starts[i], e))
             return false;
-        starts[i] = run->saved[i];
-        for (int k = 0; run->saved[i].n == 0 && k < first->starts.n; k++)
+
+        const bool has_started = starts[i].n > 0;
+
+        for (int k = 0; !has_started && k < first->starts.n; k++)
             if (first->starts.v[k].input == i && first->starts.v[k].at.partition == starts[i].n)
                 *vector_add(&t->scratch, &starts[i]) =
                     (struct sql_position){.next_offset = first->starts.v[k].at.offset, .last_offset = -1};
     }
-    return check_inputs(t, starts, e) &&
-           sql_driver_open(&run->driver, t->store.db, starts, &t->definition->settings, e);
+
+    struct sql_gap_check check = {.store = &t->store,
+                                  .log = &run->log,
+                                  .arena = &t->scratch,
+                                  .is_in_catalog = t->options.is_in_catalog,
+                                  .positions = starts,
+                                  .topic_ids = run->topic_ids};
+
+    if (!sql_gap_settle(&check, e))
+        return false;
+    note_gaps(t, check.accepted);
+    for (int i = 0; i < n; i++)
+        if (!sql_positions_load(&t->store, &run->arena, i, &run->saved[i], e))
+            return false;
+    return sql_driver_open(&run->driver, t->store.db, starts, &t->definition->settings, e);
 }
 
 static struct run *new_run(struct sql_task *t)
@@ -492,10 +503,24 @@ int sql_task_next_delay(int last_ms, int64_t ran_ms)
 
 /* ---- running ---- */
 
+static bool rule_out_gap(struct sql_task *t, struct sql_error *e)
+{
+    return sql_gap_rule_out(t->runner.cluster, &t->scratch, t->definition, t->run->saved, e);
+}
+
+/* If a gap has caused a final error, the task must start again, because only then it can name the gap. */
+static void blame_gap(struct sql_task *t, struct sql_error *e)
+{
+    struct sql_error gap;
+
+    if (!e->retriable && !e->interrupted && !e->is_denied && !rule_out_gap(t, &gap))
+        *e = gap;
+}
+
 /* A reader notices that its topic is deleted, unless the topic is created and filled again while the process is paused or cut off. */
 static bool check_inputs_after_pause(struct sql_task *t, struct sql_error *e)
 {
-    const bool ok = now_ms(t) - t->run->watched_ms < PAUSE_MS || check_inputs(t, t->run->saved, e);
+    const bool ok = now_ms(t) - t->run->watched_ms < PAUSE_MS || rule_out_gap(t, e);
 
     t->run->watched_ms = now_ms(t);
     return ok;
@@ -592,8 +617,10 @@ enum sql_step sql_task_step(struct sql_task *t, struct sql_error *e)
 
     arena_reset(&t->scratch);
     run->stepped_ms = now_ms(t);
-    if (read == SQL_READ_FAILED)
+    if (read == SQL_READ_FAILED) {
+        blame_gap(t, e);
         return end_step(t, SQL_STEP_FAILED);
+    }
     if (read == SQL_READ_CAUGHT_UP || now_ms(t) >= run->commit_due_ms) {
         if (!commit(t, e))
             return end_step(t, SQL_STEP_FAILED);

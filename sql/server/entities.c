@@ -119,6 +119,7 @@ static void write_query_state(const struct sql_entity *x, const struct sql_store
     json_int(j, "recordsSkipped", report->counts.skipped);
     json_int(j, "recordsLate", report->counts.late);
     json_int(j, "expressionErrors", report->counts.failed);
+    json_str(j, "acceptedGaps", report->accepted_gaps);
 }
 
 static void write_queries(const struct sql_entity *x, const char *name,

@@ -349,6 +349,7 @@ bool sql_run_create_as(struct sql_run *r)
     if (replaced) {
         d.state_topic = replaced->state_topic;
         d.starts = replaced->starts;
+        d.accepted_gap = replaced->accepted_gap;
         r->first_run = replaced;
     }
 
@@ -408,6 +409,29 @@ bool sql_commit_removals(struct sql_run *r, const char *message)
     return true;
 }
 
+/* Only the query knows whether it stands at that gap. It starts again, because its definition changes. */
+static bool accept_gap(struct sql_run *r)
+{
+    const char *name = r->statement->value;
+    const struct sql_stored_query *query = sql_find_query(r);
+
+    if (!query || !sql_check_owner(r, query->definition->id, query->definition->creator, query->is_private))
+        return false;
+    if (strlen(name) != SQL_GAP_NAME_LEN || strspn(name, "0123456789abcdef") != SQL_GAP_NAME_LEN)
+        return sql_fail_at(
+            r->e, r->statement->text,
+            "that is no gap's name; copy the statement from the query's error, which SHOW QUERIES shows");
+
+    struct sql_definition *d = sql_definition_copy(r->arena, query->definition);
+
+    d->accepted_gap = name;
+    sql_add_edit(r, (struct sql_edit){SQL_EDIT_QUERY, d->id, .definition = d});
+    sql_add_edit(r, (struct sql_edit){.kind = SQL_EDIT_RESUME, .name = d->id});
+    return sql_commit(r, arena_printf(r->arena,
+                                      "Query resumed. It goes on if '%s' is the gap at which it has stopped.",
+                                      name));
+}
+
 bool sql_run_control(struct sql_run *r)
 {
     const struct sql_statement *s = r->statement;
@@ -418,6 +442,8 @@ bool sql_run_control(struct sql_run *r)
     const struct sql_stored_queries *queries = all_queries(r);
     const struct sql_stored_query *named = NULL;
 
+    if (s->value)
+        return accept_gap(r);
     if (r->session->options.is_headless)
         return sql_fail_at(
             r->e, s->text,

@@ -144,6 +144,12 @@ statement ::= DESCRIBE FUNCTION subject. { S->kind = SQL_STATEMENT_DESCRIBE_FUNC
 statement ::= PRINT subject print_options. { S->kind = SQL_STATEMENT_PRINT; }
 statement ::= PAUSE subject_or_all. { S->kind = SQL_STATEMENT_PAUSE; }
 statement ::= RESUME subject_or_all. { S->kind = SQL_STATEMENT_RESUME; }
+/* The two words are no keywords, because a stored query may have them as aliases. */
+statement ::= RESUME subject NAME(A) NAME(G) setting. {
+    S->kind = SQL_STATEMENT_RESUME;
+    if (!slice_is_caseless(A.text, "ACCEPT") || !slice_is_caseless(G.text, "GAP"))
+        PARSER_FAIL(p, A.text, "expected ACCEPT GAP, or the end of the statement");
+}
 statement ::= TERMINATE subject_or_all. { S->kind = SQL_STATEMENT_TERMINATE; }
 statement ::= SET subject EQ setting. { S->kind = SQL_STATEMENT_SET; }
 statement ::= UNSET subject. { S->kind = SQL_STATEMENT_SET; }

@@ -224,8 +224,8 @@ enum sql_statement_kind {
     SQL_STATEMENT_EXPLAIN,           /* explained, or the name of a query */
     SQL_STATEMENT_PRINT,             /* name, from_beginning, interval, limit */
     SQL_STATEMENT_PAUSE,             /* name; none: ALL */
-    SQL_STATEMENT_RESUME,            /* the same */
-    SQL_STATEMENT_TERMINATE,         /* the same */
+    SQL_STATEMENT_RESUME,            /* the same; value, after ACCEPT GAP */
+    SQL_STATEMENT_TERMINATE,         /* name; none: ALL */
     SQL_STATEMENT_SET,               /* name, value; UNSET has no value */
     SQL_STATEMENT_DEFINE,            /* name, value; UNDEFINE has no value */
     SQL_STATEMENT_RUN_SCRIPT,        /* value */

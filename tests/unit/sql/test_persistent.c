@@ -484,6 +484,127 @@ TEST_EACH(sql_persistent, query_refuses_to_continue_after_a_loss, losses)
     world_drop(w);
 }
 
+/* ---- gaps ---- */
+
+#define COUNTED "SELECT sum(n) FROM latest('totals')"
+
+/* Runs the file, which must stop at a gap. Returns the file with the statement that the error names. */
+static const char *accept_gap(struct world *w, const char *file)
+{
+    const char *statement = strstr(run(w, file), "RESUME CTAS_TOTALS_0 ACCEPT GAP '");
+
+    CHECK(statement);
+    return arena_printf(&w->arena, "%s%.*s;", file, (int)strcspn(statement, "."), statement);
+}
+
+static void shrink_input(struct world *w)
+{
+    topic(w, "orders")->is_deleted = true;
+    memory_create_topic(w->cluster, "orders", 1);
+    memory_append(w->cluster, "orders", 0, -1, NULL, "{\"shop\":\"s0\"}");
+}
+
+/* The backup lacked the last record of one partition. */
+static void restore_shorter_input(struct world *w)
+{
+    topic(w, "orders")->id.b[15]++;
+    topic(w, "orders")->is_restored = true;
+    topic(w, "orders")->partitions.v[1].n--;
+    topic(w, "orders")->partitions.v[1].end--;
+}
+
+static const struct {
+    void (*change)(struct world *w);
+    int counted;
+    const char *logged;
+} gaps[] = {
+    {delete_unread_input, 13, "offsets 5 to 5 of partition 1 of orders"},
+    {empty_input, 10, "created again"},
+    {replace_input, 40, "created again"},
+    {change_input_id, 24, "created again"},
+    {shrink_input, 11, "created again"},
+    {restore_shorter_input, 10, "The next offset to read is 4"},
+};
+
+/* The statement in the error lets the query go on with its totals. The log has the gap once, and the report keeps it. */
+TEST_EACH(sql_persistent, accepted_gap_keeps_the_state, gaps)
+{
+    struct world *w = world_new(1, 10);
+    struct sql_reports reports;
+
+    CHECK_STR(run(w, TOTALS), "");
+    row->change(w);
+    CHECK_STR(run(w, accept_gap(w, TOTALS)), "");
+    memory_append(w->cluster, "orders", 0, -1, NULL, "{\"shop\":\"s0\"}");
+    CHECK_STR(run(w, TOTALS), "");
+    CHECK_EQ(atoi(run(w, COUNTED)), row->counted + 1);
+    CHECK_STR(run(w, "SELECT level FROM ksql_processing_log"), "WARN");
+    CHECK(strstr(run(w, "SELECT reason FROM ksql_processing_log"), row->logged));
+    CHECK(sql_status_read(w->cluster, &w->arena, SQL_DEFAULT_SERVICE_ID, &reports, &w->sql->error));
+    CHECK(strstr(sql_status_find(&reports, STATE_TOPIC)->accepted_gaps, row->logged));
+    world_drop(w);
+}
+
+/* A statement fits its gap while retention makes that longer. It fits neither a later gap nor a new topic. */
+TEST(sql_persistent, statement_accepts_only_its_own_gap)
+{
+    struct world *w = world_new(1, 10);
+
+    CHECK_STR(run(w, TOTALS), "");
+    delete_unread_input(w);
+
+    const char *file = accept_gap(w, TOTALS);
+
+    topic(w, "orders")->partitions.v[1].start = 7;
+    CHECK_STR(run(w, file), "");
+    add_orders(w, 2);
+    topic(w, "orders")->partitions.v[1].start = 8;
+    file = accept_gap(w, file);
+    change_input_id(w);
+    CHECK_FAILS(w, file, "created again");
+    CHECK_STR(run(w, COUNTED), "12");
+    CHECK_FAILS(w, TOTALS "RESUME CTAS_TOTALS_0 ACCEPT GAP 'all'", "no gap's name");
+    world_drop(w);
+}
+
+/* A query that meets the gap while it runs names the statement, too. */
+TEST(sql_persistent, running_query_names_its_gap)
+{
+    struct world *w = world_new(1, 10);
+
+    w->event = delete_unread_input;
+    CHECK_STR(run(w, accept_gap(w, TOTALS)), "");
+    CHECK_STR(run(w, COUNTED), "13");
+    world_drop(w);
+}
+
+/* At whichever call the process ends, the gap is logged once, and each record behind it counts once. */
+TEST(sql_persistent, gap_is_accepted_exactly_once)
+{
+    bool is_idle = false;
+
+    for (int call = 1; !is_idle; call += 2) {
+        struct world *w = world_new(1, 10);
+
+        w->options.state_dir = NULL;
+        CHECK_STR(run_for(w, TOTALS, 1000), "");
+        change_input_id(w);
+
+        const char *file = accept_gap(w, TOTALS);
+
+        w->event = crash;
+        w->event_call = w->cluster->calls + call;
+        CHECK_STR(run_for(w, file, 1000), "");
+        is_idle = w->event != NULL;
+        w->event = NULL;
+        CHECK_STR(run_for(w, file, 1000), "");
+        CHECK_STR(run(w, COUNTED "; SELECT count(*) FROM ksql_processing_log"), "24; 1");
+        world_drop(w);
+    }
+}
+
+/* ---- topics that are replaced ---- */
+
 static void replace_input_during_pause(struct world *w)
 {
     for (int i = 0; i < 2; i++)

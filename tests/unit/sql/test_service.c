@@ -187,6 +187,31 @@ TEST(sql_service, failing_query_is_tried_again)
     world_drop(&w);
 }
 
+/* SHOW QUERIES has the statement that accepts a gap, and afterwards the gap. */
+TEST(sql_service, query_goes_on_behind_an_accepted_gap)
+{
+    struct world w;
+    char statement[64];
+
+    world_init(&w);
+    struct sql_service *a = start(&w, "a", NULL);
+    AWAIT(&w, count(&w, SQL_QUERY_RUNNING, "a", 1, 0) == QUERIES);
+    sql_service_stop(a);
+    run(&w, "INSERT INTO s VALUES (2), (3)");
+    memory_find_topic(w.sql->cluster, "s")->partitions.v[0].start = 2;
+    a = start(&w, "a", NULL);
+    AWAIT(&w, count(&w, SQL_QUERY_ERROR, "a", 1, 2) == QUERIES);
+    CHECK_EQ(sscanf(strstr(sql_world_run(w.sql, "SHOW QUERIES"), "RESUME CSAS_Q0_1"), "%63[^.]", statement),
+             1);
+    run(&w, statement);
+    AWAIT(&w, count(&w, SQL_QUERY_RUNNING, "a", 2, 0) == 1);
+    CHECK(strstr(sql_world_run(w.sql, "SHOW QUERIES EXTENDED"), "': the offsets 1 to 1 of partition 0 of s"));
+    sql_service_stop(a);
+    sql_cluster_wait(w.cluster, 10);
+    CHECK_STR(sql_world_run(w.sql, "SELECT v FROM q0; SELECT v FROM q1"), "1; 3; 1");
+    world_drop(&w);
+}
+
 /* ---- chains ---- */
 
 /* Q0 feeds the join through a table. */

@@ -26,11 +26,13 @@ struct schema_source {
     const struct schema_import *imports;
     int n_imports;
     bool is_stored; /* a registry has accepted it before, so flaws that don't hinder its use are tolerated */
+    /* The client that posts it asks for normalization. Java's serializer for protobuf then counts messages in another way. */
+    bool asks_to_normalize;
 };
 
 enum schema_style {
-    /* What a registry stores. Two schemas are the same if this text is, so it must never change between releases. It keeps all but
-     * layout and comments, leaves imported types out, and prints as itself again. */
+    /* What a registry stores. It keeps all but layout and comments, leaves imported types out, and prints as itself again.
+     * Equal texts get one id in all subjects, so it shouldn't change between releases. */
     SCHEMA_CANONICAL,
     SCHEMA_NORMALIZED, /* the same, but what has no meaningful order is sorted; its canonical text is itself */
     SCHEMA_SERIALIZED, /* protobuf: a FileDescriptorProto in base64. Otherwise canonical */
@@ -47,6 +49,9 @@ struct schema_format {
     /* The reverse. `message` names one of a .proto file; null: the first. */
     bool (*encode)(struct schema_work *w, const struct schema *s, struct slice message, struct slice json,
                    struct bytes *out);
+    /* For identity.c. NULL: two schemas are the same if they print alike. */
+    bool (*is_same)(struct schema_work *w, const struct schema *posted, const struct schema *stored,
+                    bool normalizes);
 };
 extern const struct schema_format avro_format, protobuf_format, json_schema_format;
 

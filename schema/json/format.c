@@ -60,4 +60,5 @@ static bool encode(struct schema_work *w, const struct schema *s, struct slice m
     return is_valid && write_compactly(w, d, DOC_AS_GIVEN, out);
 }
 
-const struct schema_format json_schema_format = {parse, print, can_read, decode, encode};
+const struct schema_format json_schema_format = {
+    .parse = parse, .print = print, .can_read = can_read, .decode = decode, .encode = encode};

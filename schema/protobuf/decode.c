@@ -2,7 +2,6 @@
 #include "base/crypto/crypto.h"
 #include "base/text/utf8.h"
 #include "base/time.h"
-#include "proto/varint.h"
 #include "schema/protobuf/passes.h"
 #include "schema/protobuf/tokens.h"
 #include "schema/protobuf/wire.h"
@@ -225,23 +224,6 @@ static bool add_message(struct decoder *d, const struct pb_node *type, struct sl
 
 /* ---- the payload ---- */
 
-/* Their count comes first. The count 0 stands for the first message. */
-const struct pb_node *pb_take_indexes(const struct pb_node *n, struct slice *payload)
-{
-    const uint8_t *at = payload->p, *end = at + payload->len;
-    int32_t count, index = 0;
-
-    if (!varint_read_i32(&at, end, &count) || count < 0)
-        return NULL;
-    do {
-        if ((count > 0 && !varint_read_i32(&at, end, &index)) || index < 0 || index >= n->messages.n)
-            return NULL;
-        n = n->messages.v[index];
-    } while (--count > 0);
-    *payload = slice_of(at, (size_t)(end - at));
-    return n;
-}
-
 /* kafkajs writes no indexes. A count of up to three is no valid tag, so only a schema with four levels of messages leaves any doubt.
  * There the indexes are tried first. */
 bool pb_decode(struct schema_work *w, const struct schema *s, struct slice payload, struct bytes *out)
@@ -250,10 +232,13 @@ bool pb_decode(struct schema_work *w, const struct schema *s, struct slice paylo
     const int n_problems = w->problems.n;
     struct decoder d = {w, (const struct pb_file *)s, out, len_before};
     struct slice rest = payload;
-    const struct pb_node *root = d.file->root, *type = payload.len > 0 ? pb_take_indexes(root, &rest) : NULL;
+    const struct pb_node *root = d.file->root,
+                         *type = payload.len > 0 ? pb_take_indexes(w, root, &rest) : NULL;
 
     if (root->messages.n == 0)
         return schema_fail(w, "the schema has no message");
+    if (w->problems.n > n_problems)
+        return false;
     if (type && add_message(&d, type, rest))
         return add(&d, "");
     if (payload.len > 0 && payload.p[0] < FIRST_TAG)

@@ -325,13 +325,6 @@ static bool put_message(struct encoder *e, const struct pb_node *user, const str
 
 /* ---- the payload ---- */
 
-static void put_indexes(struct bytes *out, const struct pb_node *n, int count)
-{
-    if (n->parent)
-        put_indexes(out, n->parent, count + 1);
-    pb_put_varint(out, zigzag(n->parent ? n->number : count));
-}
-
 bool pb_encode(struct schema_work *w, const struct schema *s, struct slice message, struct slice json,
                struct bytes *out)
 {
@@ -347,6 +340,5 @@ bool pb_encode(struct schema_work *w, const struct schema *s, struct slice messa
         return schema_fail(w, "the schema has no message %s", name);
     const struct doc *d = schema_parse_json(w, json);
 
-    put_indexes(out, type == root->messages.v[0] ? root : type, 0);
-    return d && put_message(&e, type, type, d);
+    return d && pb_put_indexes(w, type, out) && put_message(&e, type, type, d);
 }

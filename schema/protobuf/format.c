@@ -124,9 +124,10 @@ static struct pb_file *make_file(struct schema_work *w, PbFile *d, const struct 
     file->descriptor = d;
     file->is_proto3 = pb_has_syntax(d, "proto3");
     file->is_stored = source->is_stored;
-    return add_imports(w, file, source) && pb_link(w, file) && check_with_options(w, file, is_from_text)
-               ? file
-               : NULL;
+    if (!add_imports(w, file, source) || !pb_link(w, file) || !check_with_options(w, file, is_from_text))
+        return NULL;
+    pb_place_messages(w, file, is_from_text && source->asks_to_normalize);
+    return file;
 }
 
 static struct pb_file *from_text(struct schema_work *w, const struct schema_source *source)
@@ -178,7 +179,7 @@ static bool descriptor_to_text(struct schema_work *w, const struct schema_source
         return schema_fail(w, "editions aren't supported; use proto2 or proto3");
     const struct pb_file *file = make_file(w, d, source, false);
 
-    return file && pb_print(w, file, false, out);
+    return file && pb_print(w, file, (struct pb_layout){0}, out);
 }
 
 /* A descriptor can say things that no text can. So it is printed and parsed again: a schema is what its stored text means. */
@@ -198,6 +199,7 @@ static struct pb_file *from_descriptor(struct schema_work *w, const struct schem
         arena_take(lasting, &scratch); /* it has the problem */
     arena_drop(&scratch);
     printed.text = bytes_slice(&text);
+    printed.asks_to_normalize = false; /* Python counts the entries of maps all the same */
     struct pb_file *file = ok ? from_text(w, &printed) : NULL;
 
     bytes_drop(&text);
@@ -223,7 +225,7 @@ static bool print(struct schema_work *w, const struct schema *s, enum schema_sty
     struct bytes encoded = {.heap = out->heap};
 
     if (style != SCHEMA_SERIALIZED)
-        return pb_print(w, file, style == SCHEMA_NORMALIZED, out);
+        return pb_print(w, file, (struct pb_layout){.is_sorted = style == SCHEMA_NORMALIZED}, out);
     if (!schema_step(w, (int64_t)pb_file__get_packed_size(file->descriptor)))
         return false;
     protobuf_encode(&file->descriptor->base, &encoded);
@@ -232,4 +234,18 @@ static bool print(struct schema_work *w, const struct schema *s, enum schema_sty
     return true;
 }
 
-const struct schema_format protobuf_format = {parse, print, pb_can_read, pb_decode, pb_encode};
+static bool is_same(struct schema_work *w, const struct schema *posted, const struct schema *stored,
+                    bool normalizes)
+{
+    const struct pb_file *a = (const struct pb_file *)posted, *b = (const struct pb_file *)stored;
+    const struct pb_layout layout = {.is_sorted = normalizes, .is_outline = true};
+    struct bytes one = {.heap = w->arena->heap}, other = {.heap = w->arena->heap};
+    const bool are_equal = pb_have_same_indexes(w, a, b, normalizes) && pb_print(w, a, layout, &one) &&
+                           pb_print(w, b, layout, &other) && slice_eq(bytes_slice(&one), bytes_slice(&other));
+
+    bytes_drop(&one);
+    bytes_drop(&other);
+    return are_equal;
+}
+
+const struct schema_format protobuf_format = {parse, print, pb_can_read, pb_decode, pb_encode, is_same};

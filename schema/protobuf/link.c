@@ -192,6 +192,7 @@ static bool resolve_field(struct schema_work *w, struct pb_file *file, struct pb
 
     if (f->type < 0 || f->type >= PB_TYPES || f->label < PB_OPTIONAL || f->label > PB_REPEATED)
         return pb_fail(w, n, "has an unknown type or label");
+    n->has_map_syntax = f->label == PB_REPEATED && !f->has_label;
     f->has_type = f->has_label = true;
     if (f->type == 0 || f->type == PB_MESSAGE || f->type == PB_ENUM || f->type == PB_GROUP) {
         n->type = resolve_type(w, n, &f->type_name, f->type != PB_GROUP);

@@ -91,7 +91,7 @@ struct pb_node {
     enum pb_kind kind;
     enum pb_form form;
     int order;      /* in the file's nodes */
-    int32_t number; /* of a message: its index */
+    int32_t number; /* of a message: its index in the descriptor */
     char *name, *full_name;
     const struct pb_file *file;
     struct pb_node *parent;
@@ -114,8 +114,13 @@ struct pb_node {
     const struct pb_node *owner; /* the field that declares this group or map entry */
     int n_required;
 
+    /* Of a message; see indexes.c: */
+    int32_t index_in_text;
+    bool is_spelled_out; /* it is an entry that is printed as a message, and its owner as a repeated field */
+
     /* Of a field or an extension: */
     bool is_packed;
+    bool has_map_syntax;   /* it was written as map<K, V> */
     struct pb_node *type;  /* NULL: a scalar */
     struct pb_node *oneof; /* NULL also for proto3's `optional` */
     const struct pb_node *extendee;

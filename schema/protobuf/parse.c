@@ -141,6 +141,7 @@ static void parse_field(struct pb_lexer *l, struct scope s)
     if (!label && !entry && !s.is_oneof && !s.is_proto3)
         pb_refuse(l, "in proto2, a field must be optional, required or repeated");
     f->label = entry ? PB_REPEATED : label ?: PB_OPTIONAL;
+    f->has_label = label != 0;
     f->has_proto3_optional = f->proto3_optional = s.is_proto3 && label == PB_OPTIONAL;
     f->extendee = s.extendee;
     f->has_oneof_index = s.is_oneof;

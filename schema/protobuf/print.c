@@ -1,5 +1,5 @@
-/* The canonical text. It is a schema's identity, so no byte of it may change.
- * Records name their message by its index, so messages keep their places in both styles, or printing fails.
+/* The canonical and the normalized text, and the outline by which two files are compared.
+ * Records name their message by its index, so messages keep their places in both texts, or printing fails.
  * Only the entries of maps may swap places, because no record is one. */
 #include "schema/protobuf/passes.h"
 #include "schema/protobuf/tokens.h"
@@ -10,7 +10,7 @@ struct printer {
     struct schema_work *work;
     struct bytes *out;
     size_t len_max;
-    bool is_sorted;
+    struct pb_layout layout;
     int depth;
     int next_index;              /* that the text gives to the next message of this scope */
     const struct pb_node *moved; /* the first message that has another index in the text */
@@ -52,10 +52,10 @@ static int compare_texts(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-/* Returns an array of pointers in the order of the style. */
+/* Returns an array of pointers in the order of the layout. */
 static void *in_order(struct printer *p, void *pointers, size_t n, int (*compare)(const void *, const void *))
 {
-    if (p->is_sorted && n > 1) {
+    if (p->layout.is_sorted && n > 1) {
         pointers = memcpy(arena_alloc(p->work->arena, n * sizeof(void *)), pointers, n * sizeof(void *));
         qsort(pointers, n, sizeof(void *), compare);
     }
@@ -132,15 +132,25 @@ static void print_reserved(struct printer *p, enum pb_kind kind, PbRange **range
 
 /* ---- declarations ---- */
 
+/* The field whose text declares this message, or NULL. */
+static const struct pb_node *declaring_field(const struct printer *p, const struct pb_node *message)
+{
+    return message->is_spelled_out && !p->layout.is_outline ? NULL : message->owner;
+}
+
 static void print_field(struct printer *p, const struct pb_node *n)
 {
-    const enum pb_label label = pb_written_label(n);
     const bool is_group = n->field->type == PB_GROUP;
+    const bool is_list_of_entries = pb_is_map(n) && declaring_field(p, n->type) != n;
+    const enum pb_label label = is_list_of_entries ? PB_REPEATED : pb_written_label(n);
+    const char *type = is_group             ? "group"
+                       : is_list_of_entries ? n->type->full_name
+                                            : pb_type_text(p->work, n);
 
-    BEGIN_LINE(p, "%s%s%s %s = %d", pb_labels[label], label ? " " : "",
-               is_group ? "group" : pb_type_text(p->work, n), is_group ? n->type->name : n->name, n->number);
+    BEGIN_LINE(p, "%s%s%s %s = %d", pb_labels[label], label ? " " : "", type,
+               is_group ? n->type->name : n->name, n->number);
     print_brackets(p, n, n->field);
-    if (pb_is_map(n) && n->type->owner == n)
+    if (pb_is_map(n) && !is_list_of_entries)
         p->next_index++;
     if (is_group)
         print_block(p, n->type);
@@ -207,7 +217,7 @@ struct queue {
 
 static int count_own_types(const struct pb_node *n)
 {
-    int count = n->type && n->type->owner == n;
+    int count = n->type && n->type->owner == n && !n->type->is_spelled_out;
 
     for (int i = 0; i < n->members.n; i++)
         count += count_own_types(n->members.v[i]);
@@ -230,7 +240,29 @@ static void print_ready(struct printer *p, struct queue *q)
     }
 }
 
-static void print_scope(struct printer *p, const struct pb_node *n)
+/* Confluent prints a message's oneofs after its other fields, and all fields before its messages. So a text that Confluent has stored
+ * has lost these orders. */
+static void print_outline(struct printer *p, const struct pb_node *n)
+{
+    const struct pb_nodes fields = select_nodes(p, &n->members, NODE_FIELD);
+    struct queue oneofs = {.free_places = INT32_MAX,
+                           .is_oneof_done = arena_alloc(p->work->arena, (size_t)n->others.n)};
+
+    for (int i = 0; i < fields.n; i++) {
+        if (fields.v[i]->oneof)
+            *vector_add(p->work->arena, &oneofs.nodes) = fields.v[i];
+        else
+            print_node(p, fields.v[i]);
+    }
+    print_ready(p, &oneofs);
+    for (int i = 0; i < n->messages.n; i++)
+        if (!n->messages.v[i]->owner)
+            print_node(p, n->messages.v[i]);
+    print_all(p, &n->others, NODE_ENUM);
+    print_all(p, &n->others, NODE_EXTENSION);
+}
+
+static void print_in_places(struct printer *p, const struct pb_node *n)
 {
     struct queue fields = {.nodes = select_nodes(p, &n->members, NODE_FIELD),
                            .is_oneof_done = arena_alloc(p->work->arena, (size_t)n->others.n)};
@@ -238,7 +270,7 @@ static void print_scope(struct printer *p, const struct pb_node *n)
 
     print_ready(p, &fields);
     for (int i = 0; i < n->messages.n; i++) {
-        const struct pb_node *owner = n->messages.v[i]->owner;
+        const struct pb_node *owner = declaring_field(p, n->messages.v[i]);
 
         if (owner) {
             struct queue *q = owner->extendee ? &extensions : &fields;
@@ -253,6 +285,11 @@ static void print_scope(struct printer *p, const struct pb_node *n)
     print_ready(p, &extensions);
 }
 
+static void print_scope(struct printer *p, const struct pb_node *n)
+{
+    (p->layout.is_outline ? print_outline : print_in_places)(p, n);
+}
+
 static void print_block(struct printer *p, const struct pb_node *n)
 {
     PUT(p, " {\n");
@@ -262,7 +299,7 @@ static void print_block(struct printer *p, const struct pb_node *n)
         const PbMessage *m = n->message;
         const int index = p->next_index;
 
-        if (index != n->number && !p->moved)
+        if (index != n->number && !p->moved && !p->layout.is_outline)
             p->moved = n;
         print_reserved(p, n->kind, m->reserved_ranges, m->n_reserved_ranges, m->reserved_names,
                        m->n_reserved_names);
@@ -295,14 +332,15 @@ static void print_imports(struct printer *p, const PbFile *d)
         lines[d->public_imports[i]] = "public ";
     for (size_t i = 0; i < d->n_imports; i++)
         lines[i] = arena_printf(p->work->arena, "%s\"%s\"", lines[i] ?: "", escape(p, d->imports[i]));
-    lines = in_order(p, lines, d->n_imports, compare_texts);
+    if ((p->layout.is_sorted || p->layout.is_outline) && d->n_imports > 1)
+        qsort(lines, d->n_imports, sizeof(*lines), compare_texts);
     for (size_t i = 0; i < d->n_imports; i++)
         PUT(p, "%simport %s;\n", i == 0 ? "\n" : "", lines[i]);
 }
 
-bool pb_print(struct schema_work *w, const struct pb_file *file, bool is_sorted, struct bytes *out)
+bool pb_print(struct schema_work *w, const struct pb_file *file, struct pb_layout layout, struct bytes *out)
 {
-    struct printer p = {.work = w, .out = out, .len_max = out->len + SCHEMA_TEXT_MAX, .is_sorted = is_sorted};
+    struct printer p = {.work = w, .out = out, .len_max = out->len + SCHEMA_TEXT_MAX, .layout = layout};
 
     PUT(&p, "syntax = \"proto%d\";\n", file->is_proto3 ? 3 : 2);
     if (file->root->full_name[0])

@@ -92,8 +92,13 @@ static const struct pb_node *find_message(struct sql_coding *c, struct slice *da
 {
     const struct pb_file *file = (const struct pb_file *)c->schema;
     const char *name = c->serde->schema_name;
-    const struct pb_node *found = data->len > 0 ? pb_take_indexes(file->root, data) : NULL;
+    const int n_problems = c->work.problems.n;
+    const struct pb_node *found = data->len > 0 ? pb_take_indexes(&c->work, file->root, data) : NULL;
 
+    if (c->work.problems.n > n_problems) {
+        c->why = schema_why(&c->work);
+        return NULL;
+    }
     if (!found && name) {
         found = pb_resolve(&c->work, file->root, name, true);
         found = found && found->kind == NODE_MESSAGE && found->file == file ? found : NULL;
@@ -588,22 +593,14 @@ static bool write_message(struct sql_coding *c, const struct pb_node *message, c
     return true;
 }
 
-/* Their count comes first. The first message has just a zero. */
-static void write_indexes(struct bytes *out, const struct pb_node *message, int count)
-{
-    if (message->parent->kind == NODE_MESSAGE)
-        write_indexes(out, message->parent, count + 1);
-    else if (count > 1 || message->number > 0)
-        pb_put_varint(out, zigzag(count));
-    pb_put_varint(out, zigzag(message->number));
-}
-
 static bool write_protobuf(struct sql_coding *c, const struct sql_value *value, const struct sql_shape *shape)
 {
     const struct pb_node *message = find_message(c, &SLICE_NULL);
 
-    if (message && c->serde->kind != SQL_SERDE_PROTOBUF_NOSR)
-        write_indexes(c->out, message, 1);
+    if (message && c->serde->kind != SQL_SERDE_PROTOBUF_NOSR && !pb_put_indexes(&c->work, message, c->out)) {
+        c->why = schema_why(&c->work);
+        return false;
+    }
     return message && write_message(c, message, value, shape);
 }
 

@@ -171,10 +171,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
     if (!slice_cut(&rest, 0, &texts[0]) || !slice_cut(&rest, 0, &texts[1]))
         return 0;
     arena_init(&a, heap_new(true), SIZE_MAX);
-    first.schema = check_schema(&a, (struct schema_source){texts[0], NULL, 0, data[0] & IS_STORED}, rest);
-    second = check_schema(
-        &a, (struct schema_source){texts[1], &first, first.schema && data[0] & SECOND_IMPORTS_FIRST, false},
-        rest);
+    first.schema =
+        check_schema(&a, (struct schema_source){texts[0], NULL, 0, .is_stored = data[0] & IS_STORED}, rest);
+    second =
+        check_schema(&a,
+                     (struct schema_source){texts[1], &first, first.schema && data[0] & SECOND_IMPORTS_FIRST,
+                                            .is_stored = false},
+                     rest);
     w = begin_work(&a);
     if (first.schema && second)
         check_result(&w, schema_can_read(&w, first.schema, second));

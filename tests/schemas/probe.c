@@ -25,7 +25,7 @@ static const struct schema *parse(struct schema_work *w, enum schema_type type, 
     }
     return schema_parse(w, type,
                         &(struct schema_source){doc_string(doc_get(d, "text")), imports, n,
-                                                doc_is(doc_get(d, "stored"), DOC_TRUE)});
+                                                .is_stored = doc_is(doc_get(d, "stored"), DOC_TRUE)});
 }
 
 static bool convert(struct schema_work *w, const struct schema *s, const struct doc *in, struct bytes *out)

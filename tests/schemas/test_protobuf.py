@@ -19,6 +19,7 @@ BATCHES = [pytest.param(range(n, n + 50), id=str(n), marks=[pytest.mark.soak] * 
 BASE = {"lib/base.proto": {"text": SHARED["lib/base.proto"]}}
 IMPORTS = {**BASE, "lib/all.proto": {"text": SHARED["lib/all.proto"], "imports": BASE}}
 P3 = 'syntax = "proto3"; '
+ENTRY = "option map_entry = true;"
 
 
 def ask(function, *arguments):
@@ -59,13 +60,18 @@ def check_descriptors(files):
     expected = ask("describe", theirs)
     assert_same(ask("describe", {**theirs, **printed(files, SERIALIZED)}), expected)
     assert_same(ask("describe", ask("compile_files", canonical)), expected)
-    for form in canonical, theirs, ask("loosen", theirs):
-        assert_same(printed({name: form[name] for name in files}, CANONICAL), canonical)
+    assert_same(printed(canonical, CANONICAL), canonical)
+    from_descriptors = printed({name: theirs[name] for name in files}, CANONICAL)
+    assert_same({name: text for name, text in from_descriptors.items() if ENTRY not in text}, canonical)
+    assert_same(ask("describe", {**theirs, **printed(from_descriptors, SERIALIZED)}), expected)
+    for form in from_descriptors, ask("loosen", theirs):
+        assert_same(printed({name: form[name] for name in files}, CANONICAL), from_descriptors)
 
 
 @pytest.mark.parametrize("numbers", BATCHES)
 def test_generated_files_give_protocs_descriptors(numbers):
-    """A file gives protoc's descriptor, also after printing, and all its forms have one canonical text."""
+    """A file gives protoc's descriptor, also after printing, and all its forms have one canonical text. Only a descriptor in which a
+    message follows a map has another text, with the map's entry spelled out."""
     check_descriptors({**SHARED, **generate(numbers)})
 
 
@@ -95,10 +101,11 @@ def test_javascript_uses_both_styles(tmp_path):
     """The libraries of both JavaScript clients load what weir prints, and a descriptor that comes back is the same schema."""
     modules = cached("protobuf-js", NPM, lambda to: run("npm", "install", "--prefix", to, "--no-audit", "--silent", *NPM, timeout=800))
     files = {**SHARED, **generate(range(20))}
-    canonical = printed(files, CANONICAL)
+    descriptors = ask("compile_files", files)
+    canonical = printed({name: descriptors[name] for name in files}, CANONICAL)
     originals = {**generate(range(40), is_plain=True), **built_in_files(), **system_files()}
     texts = list(zip(originals.values(), printed(originals, CANONICAL).values()))
-    (tmp_path / "in.json").write_text(json.dumps({"descriptors": {**ask("compile_files", files), **printed(files, SERIALIZED)}, "texts": texts}))
+    (tmp_path / "in.json").write_text(json.dumps({"descriptors": {**descriptors, **printed(files, SERIALIZED)}, "texts": texts}))
     sent = json.loads(run("node", Path(__file__).parent / "protobuf_clients.js", tmp_path / "in.json",
                           env={**os.environ, "NODE_PATH": str(modules / "node_modules")}).stdout)
     assert_same(printed({name: sent[name] for name in files}, CANONICAL), canonical)
@@ -108,14 +115,15 @@ def test_javascript_uses_both_styles(tmp_path):
 def test_records_are_those_of_pythons_library(numbers):
     """Records decode as in Python, also without indexes and with the normalized schema, and Python reads what weir encodes."""
     files = generate(numbers)
-    descriptors, normalized = ask("compile_files", {**SHARED, **files}), printed(files, NORMALIZED)
+    descriptors = ask("compile_files", {**SHARED, **files})
+    normalized = printed({name: descriptors[name] for name in files}, NORMALIZED)
     records = ask("records", descriptors, list(files))
     cases = [(r, normalized, r["indexes"]) for r in records] + [(r, files, "") for r in records if r["indexes"] == "00"]
     decoded = probe("PROTOBUF", [{"op": "decode", "schema": schema(texts[r["file"]]), "hex": head + r["hex"]} for r, texts, head in cases])
     for (record, _, _), got in zip(cases, decoded, strict=True):
         assert (json.loads(got.result) if got.ok else None) == record["value"], (got.why, record)
     inputs = [(r, got.result if n % 3 else json.dumps(r["camel"])) for n, (r, got) in enumerate(zip(records, decoded)) if got.ok]
-    encoded = results([{"op": "encode", "schema": schema(files[r["file"]]), "message": r["name"], "json": text} for r, text in inputs])
+    encoded = results([{"op": "encode", "schema": schema(descriptors[r["file"]]), "message": r["name"], "json": text} for r, text in inputs])
     values = ask("read", descriptors, [(r["name"], data[len(r["indexes"]):]) for (r, _), data in zip(inputs, encoded)])
     for (record, _), data, value in zip(inputs, encoded, values, strict=True):
         assert data.startswith(record["indexes"]) and value == record["value"], record
@@ -167,7 +175,10 @@ def test_messages_of_a_descriptor_keep_their_indexes(text, depth, n_accepted):
     for style in CANONICAL, NORMALIZED:
         responses = probe("PROTOBUF", [{"op": "print", "schema": {"text": d}, "style": style} for d in descriptors.values()])
         texts = {name: got.result for name, got in zip(descriptors, responses) if got.ok}
-        assert ask("indexes", ask("compile_files", texts)) == {name: expected[name] for name in texts}
+        # protoc refuses an entry that is spelled out, so the entry becomes a plain message.
+        found = ask("indexes", ask("compile_files", {name: text.replace(ENTRY, "") for name, text in texts.items()}))
+        assert {name: {m: path for m, path in found[name].items() if not m.endswith("Entry")} for name in texts} == \
+            {name: expected[name] for name in texts}
         assert len(texts) == n_accepted and all(got.ok or "another message index" in got.why for got in responses)
 
 

@@ -3,6 +3,7 @@
  * reported too, and never deleted. */
 #include "base/containers/map.h"
 #include "base/text/text.h"
+#include "schema/identity.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/settings.h"
 #include "tools/schemas/versions.h"
@@ -135,31 +136,31 @@ static void report_refusal(struct import *im, const char *path)
         tool_warn(im->tool, "weir: %s isn't copied: %s", path, im->target->why);
 }
 
-static bool print_normalized(struct registry_client *r, struct arena *a, const struct schema_version *v,
-                             struct bytes *out)
+/* Its schema is NULL if the version can't be parsed. */
+static struct schema_identity identify(struct registry_client *r, struct arena *a,
+                                       const struct schema_version *v)
 {
-    const struct schema *s = version_parse(r, a, v);
-    struct schema_work w = version_work_begin(r, a);
+    struct schema_identity identity = {.schema = version_parse(r, a, v)};
 
-    for (int i = 0; i < v->references.n; i++)
-        bytes_printf(out, "%s\n", version_path(a, v->references.v[i].target));
-    return s && s->format->print(&w, s, SCHEMA_NORMALIZED, out);
+    for (const struct schema_reference *to = v->references.v; to < v->references.v + v->references.n; to++)
+        *vector_add(a, &identity.references) =
+            (struct reference){SLICE(to->name), SLICE(to->target.subject), (int32_t)to->target.number};
+    return identity;
 }
 
 /* The same id proves nothing, because all registries count from 1. Another text doesn't either, because each has its own layout. */
 static bool target_has(struct import *im, const struct schema_version *v)
 {
     struct arena *a = &im->scratch;
-    struct bytes wanted = {.heap = a->heap}, present = {.heap = a->heap};
     struct schema_version found;
-    const bool is_same = version_fetch(im->target, a, v->name, &found) && found.id == v->id &&
-                         found.type == v->type && print_normalized(im->target, a, v, &wanted) &&
-                         print_normalized(im->target, a, &found, &present) &&
-                         slice_eq(bytes_slice(&wanted), bytes_slice(&present));
 
-    bytes_drop(&wanted);
-    bytes_drop(&present);
-    return is_same;
+    if (!version_fetch(im->target, a, v->name, &found) || found.id != v->id)
+        return false;
+    const struct schema_identity wanted = identify(im->target, a, v),
+                                 present = identify(im->target, a, &found);
+    struct schema_work w = version_work_begin(im->target, a);
+
+    return wanted.schema && present.schema && schema_is_same(&w, &wanted, &present, true);
 }
 
 static bool target_has_config(struct import *im, const struct property *config)

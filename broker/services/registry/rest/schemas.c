@@ -35,24 +35,30 @@ static const struct schema *find_import(struct parser *p, const struct reference
     return NULL;
 }
 
-static const struct schema *parse_entry(struct parser *p, const registry_entry *e)
+/* Its schema is NULL if the entry is invalid. */
+static struct schema_identity parse_entry(struct parser *p, const registry_entry *e)
 {
+    const bool is_request = e->version == 0;
     struct references references;
     struct schema_import *imports;
 
     p->work.problems = (typeof(p->work.problems)){0};
     if (!references_parse(&p->work, e->references, &references))
-        return NULL;
+        return (struct schema_identity){0};
     imports = arena_alloc(p->work.arena, (size_t)references.n * sizeof(*imports));
     for (int i = 0; i < references.n; i++) {
         imports[i] = (struct schema_import){references.v[i].name, find_import(p, &references.v[i])};
         if (!imports[i].schema)
-            return NULL;
+            return (struct schema_identity){0};
     }
-    return schema_parse(
-        &p->work, e->type,
-        &(struct schema_source){
-            .text = e->text, .imports = imports, .n_imports = references.n, .is_stored = e->id > 0});
+    const struct schema_source source = {
+        .text = e->text,
+        .imports = imports,
+        .n_imports = references.n,
+        .is_stored = e->id > 0,
+        .asks_to_normalize = is_request && p->x->call.in.normalize == NORMALIZE_YES && !p->x->call.in.id};
+
+    return (struct schema_identity){schema_parse(&p->work, e->type, &source), references};
 }
 
 static void parser_begin(struct parser *p, struct exchange *x)
@@ -64,7 +70,7 @@ static void parser_begin(struct parser *p, struct exchange *x)
         const registry_entry *e = &x->call.out.entries.v[i];
 
         if (e->roles & ENTRY_IMPORT) {
-            const struct schema *schema = parse_entry(p, e);
+            const struct schema *schema = parse_entry(p, e).schema;
 
             *vector_add(&p->arena, &p->imports) = (struct parsed_import){e, schema};
         }
@@ -80,7 +86,7 @@ static void parser_end(struct parser *p, bool is_valid)
 }
 
 /* `is_known`: it is only looked for among stored ones, which may have flaws that a new one must not. */
-static const struct schema *parse_request(struct parser *p, bool is_known)
+static struct schema_identity parse_request(struct parser *p, bool is_known)
 {
     const struct RegistryRequest *in = &p->x->call.in;
 
@@ -109,7 +115,7 @@ static void serialize_result(struct exchange *x)
     struct parser p;
 
     parser_begin(&p, x);
-    x->result.text = print_schema(&p, parse_entry(&p, &x->result), SCHEMA_SERIALIZED, &x->call_arena);
+    x->result.text = print_schema(&p, parse_entry(&p, &x->result).schema, SCHEMA_SERIALIZED, &x->call_arena);
     parser_end(&p, x->result.text.p);
 }
 
@@ -192,7 +198,7 @@ static void print_texts(struct exchange *x)
     struct parser p;
 
     parser_begin(&p, x);
-    s = parse_request(&p, true);
+    s = parse_request(&p, true).schema;
     in->text = print_schema(&p, s, SCHEMA_CANONICAL, &x->http->arena);
     in->normalized_text = print_schema(&p, s, SCHEMA_NORMALIZED, &x->http->arena);
     if (in->text.len > SCHEMA_TEXT_MAX || in->normalized_text.len > SCHEMA_TEXT_MAX)
@@ -211,10 +217,11 @@ static void add_objection(struct parser *p, const char *before, int32_t version,
     p->work.problems.n = 0;
 }
 
-static void check_compatibility(struct parser *p, const struct schema *own, const registry_entry *e)
+static void check_compatibility(struct parser *p, const struct schema_identity *posted,
+                                const registry_entry *e)
 {
     const enum compatibility level = p->x->call.out.level;
-    const struct schema *other = parse_entry(p, e);
+    const struct schema *own = posted->schema, *other = parse_entry(p, e).schema;
 
     if (!other) {
         add_objection(p, "Version", e->version, "can't be parsed");
@@ -230,23 +237,18 @@ static void check_compatibility(struct parser *p, const struct schema *own, cons
                       "(the reader) can't read the records of the new schema (the writer)");
 }
 
-/* Confluent prints the oneofs of a message after its other fields, so an inherited text has lost their order. */
-static void check_equality(struct parser *p, const struct schema *own, const registry_entry *e)
+static void check_equality(struct parser *p, const struct schema_identity *posted, const registry_entry *e)
 {
-    const struct RegistryRequest *in = &p->x->call.in;
-    const bool normalizes = p->x->call.out.normalize == NORMALIZE_YES || e->type == SCHEMA_PROTOBUF;
-    const enum schema_style style = !slice_eq(e->references, in->references) ? SCHEMA_INLINED
-                                    : normalizes                             ? SCHEMA_NORMALIZED
-                                                                             : SCHEMA_CANONICAL;
-    const struct slice text = print_schema(p, parse_entry(p, e), style, p->work.arena);
+    const struct schema_identity stored = parse_entry(p, e);
 
-    if (text.p && slice_eq(text, style == SCHEMA_CANONICAL ? in->text : in->normalized_text))
+    if (stored.schema && schema_is_same(&p->work, posted, &stored, p->x->call.out.normalize == NORMALIZE_YES))
         p->x->result = *e;
 }
 
 /* Each version is parsed in an arena of its own, and all share the steps. */
-static void check_each(struct parser *p, enum entry_role role, const struct schema *own,
-                       void (*check)(struct parser *p, const struct schema *own, const registry_entry *e))
+static void check_each(struct parser *p, enum entry_role role, const struct schema_identity *posted,
+                       void (*check)(struct parser *p, const struct schema_identity *posted,
+                                     const registry_entry *e))
 {
     struct exchange *x = p->x;
     struct arena arena;
@@ -257,7 +259,7 @@ static void check_each(struct parser *p, enum entry_role role, const struct sche
          i < x->call.out.entries.n && !x->result.id && x->objections.n < OBJECTIONS_MAX && !p->work.exceeded;
          i++) {
         if (x->call.out.entries.v[i].roles & role)
-            check(p, own, &x->call.out.entries.v[i]);
+            check(p, posted, &x->call.out.entries.v[i]);
         /* The findings lie in the version's arena. */
         if (p->work.exceeded)
             p->work.exceeded = arena_str(&p->arena, SLICE(p->work.exceeded));
@@ -268,19 +270,42 @@ static void check_each(struct parser *p, enum entry_role role, const struct sche
     arena_drop(&arena);
 }
 
-static void compare_with_versions(struct exchange *x)
+static bool has_entry(const struct exchange *x, enum entry_role role)
 {
-    const struct schema *own = NULL;
+    for (int i = 0; i < x->call.out.entries.n; i++)
+        if (x->call.out.entries.v[i].roles & role)
+            return true;
+    return false;
+}
+
+/* This has limits of its own, and ends without an error when it reaches one. Otherwise a subject with many large versions could never
+ * get another version. */
+static void find_same_version(struct exchange *x)
+{
     struct parser p;
 
     parser_begin(&p, x);
-    check_each(&p, ENTRY_MAY_EQUAL, NULL, check_equality);
+    const struct schema_identity posted = parse_request(&p, true);
 
-    const bool is_new = !x->result.id && x->route->operation != REGISTRY_LOOK_UP;
+    if (posted.schema)
+        check_each(&p, ENTRY_MAY_EQUAL, &posted, check_equality);
+    arena_drop(&p.arena);
+}
 
-    if (is_new && (own = parse_request(&p, false)))
-        check_each(&p, ENTRY_TO_CHECK, own, check_compatibility);
-    parser_end(&p, own || !is_new);
+static void compare_with_versions(struct exchange *x)
+{
+    struct parser p;
+
+    if (has_entry(x, ENTRY_MAY_EQUAL))
+        find_same_version(x);
+    if (x->result.id || x->route->operation == REGISTRY_LOOK_UP)
+        return;
+    parser_begin(&p, x);
+    const struct schema_identity posted = parse_request(&p, false);
+
+    if (posted.schema)
+        check_each(&p, ENTRY_TO_CHECK, &posted, check_compatibility);
+    parser_end(&p, posted.schema);
 }
 
 /* ---- on the loop ---- */

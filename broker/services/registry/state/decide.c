@@ -3,6 +3,8 @@
 #include "broker/services/registry/state/registry_internal.h"
 #include "proto/schema/Registry.h"
 
+enum { COMPARED_BYTES_MAX = REGISTRY_RESPONSE_MAX / 2 };
+
 /* ---- what every change has to pass ---- */
 
 static bool may_write_topic(struct registry_step *s)
@@ -89,6 +91,7 @@ static const struct subject_version *find_text(const struct registry_step *s, bo
     return s->in->with_deleted ? deleted : NULL;
 }
 
+/* A shortcut for the usual case, in which a producer posts the very text that is stored. Otherwise the broker asks schema_is_same(). */
 static const struct subject_version *find_same_schema(const struct registry_step *s)
 {
     const struct subject_version *v = find_text(s, false);
@@ -96,16 +99,15 @@ static const struct subject_version *find_same_schema(const struct registry_step
     return v || !normalizes(s) ? v : find_text(s, true);
 }
 
-/* Another registry prints schemas in its own way. And Java's generated Avro classes spell out the types that a version refers to. */
-static bool may_equal_request(const struct registry_step *s, const struct subject_version *v)
+/* The broker has to parse each of these, so only the newest ones of a huge subject are sent. An import means its text exactly. */
+static bool may_equal_request(const struct registry_step *s, struct schema_summary posted,
+                              const struct subject_version *v)
 {
     const struct RegistryRequest *in = s->in;
 
-    if ((int)v->schema->type != in->type || (v->is_deleted && !in->with_deleted) || in->id || in->version)
-        return false;
-    if (!slice_eq(v->schema->references_text, in->references))
-        return in->type == SCHEMA_AVRO && in->references.len == 0;
-    return s->reg->owner == OWNED_BY_OTHER || v->schema->id <= s->reg->last_ids.inherited;
+    return in->operation != REGISTRY_CHECK && !in->id && !in->version &&
+           (!v->is_deleted || in->with_deleted) && s->bytes < COMPARED_BYTES_MAX &&
+           schema_may_be_same(posted, v->schema->summary);
 }
 
 /* Adds all that a broker needs to compare the request's schema, the newest version first. */
@@ -118,11 +120,12 @@ static bool add_versions_to_compare(struct registry_step *s, enum compatibility 
     s->out->normalize = normalizes(s) ? NORMALIZE_YES : NORMALIZE_NO;
     if (!step_add_request_imports(s, &references))
         return false;
+    const struct schema_summary posted = schema_summarize(s->in->type, &references, s->reg->seed);
+
     for (int i = s->subject ? s->subject->versions.n - 1 : -1; i >= 0; i--) {
         const struct subject_version *v = s->subject->versions.v[i];
-        const int roles =
-            (!v->is_deleted && n_to_check-- > 0 ? ENTRY_TO_CHECK : 0) |
-            (s->in->operation != REGISTRY_CHECK && may_equal_request(s, v) ? ENTRY_MAY_EQUAL : 0);
+        const int roles = (!v->is_deleted && n_to_check-- > 0 ? ENTRY_TO_CHECK : 0) |
+                          (may_equal_request(s, posted, v) ? ENTRY_MAY_EQUAL : 0);
 
         if (roles && !step_add_entry(s, v, roles, WITH_IMPORTS))
             return false;

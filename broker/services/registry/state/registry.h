@@ -14,7 +14,7 @@
 #include "broker/services/step/step.h"
 #include "config/topic_config.h"
 #include "proto/schema/Registry.h"
-#include "schema/work.h"
+#include "schema/identity.h"
 
 enum {
     SUBJECT_LEN_MAX = 500,
@@ -51,7 +51,7 @@ enum entry_role {
     ENTRY_RESULT = 1,
     ENTRY_IMPORT = 2,    /* another entry or the request refers to it. It follows its own imports */
     ENTRY_TO_CHECK = 4,  /* the request's schema must be compatible with it, at the response's Level */
-    ENTRY_MAY_EQUAL = 8, /* it may be the request's schema, although the texts differ */
+    ENTRY_MAY_EQUAL = 8, /* it may be the request's schema, although the texts differ: see schema_is_same() */
 };
 
 enum compatibility {
@@ -127,13 +127,6 @@ enum normalization normalization_of(const struct doc *d);
 bool subject_has_context(struct slice name);
 const char *subject_name_problem(struct slice name); /* NULL: it is valid */
 
-struct reference {
-    struct slice name, subject;
-    int32_t version;
-};
-struct references {
-    VECTOR(struct reference);
-};
 /* The results lie in the arena of `w`. False: see schema_why(). Without references, the document is NULL and the text is empty. */
 bool references_read(struct schema_work *w, const struct doc *list, struct references *out);
 bool references_parse(struct schema_work *w, struct slice text, struct references *out);

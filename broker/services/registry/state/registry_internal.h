@@ -27,6 +27,7 @@ struct stored_schema {
     struct slice text, references_text;
     struct slice extras; /* the metadata and rules that another registry has stored */
     struct content_hash hash;
+    struct schema_summary summary;
     struct list versions;  /* subject_version.of_schema */
     struct list referring; /* in registry.referring, if it has references */
     int n_references;
@@ -71,7 +72,7 @@ struct stray_record {
 struct last_ids {
     int32_t used;
     int32_t deleted;   /* permanently */
-    int32_t inherited; /* from another registry */
+    int32_t inherited; /* from another registry. Only release 0.3.0 needs it, after going back */
 };
 
 enum topic_owner { OWNED_BY_NOBODY, OWNED_BY_WEIR, OWNED_BY_OTHER };

@@ -98,6 +98,7 @@ static struct stored_schema *add_schema(struct registry *reg, const registry_ent
 
     *schema =
         (struct stored_schema){.id = e->id, .type = e->type, .hash = hash, .n_references = references->n};
+    schema->summary = schema_summarize(e->type, references, reg->seed);
     schema->text = append_copy(&at, e->text);
     schema->references_text = append_copy(&at, e->references);
     schema->extras = append_copy(&at, e->extras);

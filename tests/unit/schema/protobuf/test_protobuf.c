@@ -143,7 +143,7 @@ TEST(protobuf, reference_replaces_a_built_in_file)
     const struct schema_import date = {SLICE("google/type/date.proto"),
                                        parse(&w, P3 "package google.type; message Date { string year=1; }")};
     const struct schema *reader =
-        protobuf_format.parse(&w.work, &(struct schema_source){SLICE(text), &date, 1, false});
+        protobuf_format.parse(&w.work, &(struct schema_source){SLICE(text), &date, .n_imports = 1});
 
     end(&w, protobuf_format.can_read(&w.work, reader, parse(&w, text)),
         "google.type.Date.year (field 1) is string for the reader, but int32 for the writer");

@@ -1,0 +1,154 @@
+/* A record names its message by indexes: the message's position in the file, or in the message around it. Clients don't agree on
+ * whether the entry type of a map has a position:
+ *
+ *     message Order {                     in the descriptor      in the text
+ *       map<string, string> tags = 1;     0 (TagsEntry)
+ *       message Paid {}                   1                      0
+ *       message Refunded {}               2                      1
+ *     }
+ *
+ * The serializers for Python and Go count in the descriptor, and Java's deserializer counts the word `message` in the text. Java's
+ * serializer spells each entry out, as a message with the option map_entry, and counts it unless it asks for normalization.
+ *
+ * Rules: 1. An entry stays spelled out if a message follows it, so both counts agree. Other entries become `map<K, V>`, because Go
+ *           and protoc refuse the option map_entry. A posted descriptor has all its entries spelled out.
+ *        2. If the sender doesn't count the entries that it spells out, they move behind the messages.
+ *        3. A text that has `map<K, V>` before a message stays so. That message may then be named by either count, or by any index
+ *           between them, because Go prints maps first wherever they were. An index that fits two messages names none. */
+#include "base/check.h"
+#include "proto/varint.h"
+#include "schema/protobuf/passes.h"
+#include "schema/protobuf/wire.h"
+
+static bool is_entry(const struct pb_node *message)
+{
+    return message->form == FORM_MAP_ENTRY;
+}
+
+static bool was_spelled_out(const struct pb_node *message)
+{
+    return is_entry(message) && message->owner && !message->owner->has_map_syntax;
+}
+
+static void move_entries_behind(struct schema_work *w, struct pb_node *scope)
+{
+    struct pb_nodes moved = {0};
+
+    for (int wants_entries = 0; wants_entries <= 1; wants_entries++)
+        for (int i = 0; i < scope->messages.n; i++)
+            if (was_spelled_out(scope->messages.v[i]) == wants_entries)
+                *vector_add(w->arena, &moved) = scope->messages.v[i];
+    ASSERT(moved.n == scope->messages.n);
+    scope->messages = moved;
+    for (int i = 0; i < moved.n; i++) {
+        moved.v[i]->number = i;
+        scope->message->messages[i] = moved.v[i]->message;
+    }
+}
+
+static void count_in_text(struct pb_node *scope)
+{
+    int last = scope->messages.n - 1, index = 0;
+
+    while (last >= 0 && is_entry(scope->messages.v[last]))
+        last--;
+    for (int i = 0; i < scope->messages.n; i++) {
+        struct pb_node *m = scope->messages.v[i];
+
+        m->is_spelled_out = i < last && was_spelled_out(m);
+        m->index_in_text = index;
+        index += m->is_spelled_out || !is_entry(m) || !m->owner;
+        ASSERT(m->number == i && m->index_in_text <= i);
+    }
+}
+
+void pb_place_messages(struct schema_work *w, struct pb_file *file, bool sender_skips_entries)
+{
+    for (int i = 0; i < file->nodes.n; i++) {
+        struct pb_node *n = file->nodes.v[i];
+
+        if (n->kind == NODE_MESSAGE && sender_skips_entries)
+            move_entries_behind(w, n);
+        count_in_text(n);
+    }
+}
+
+/* Confluent's normal form has `map<K, V>` before the messages, and its producers count in the text. So with normalization it is enough
+ * that the one index of the posted message is the stored message's index in the text. */
+bool pb_have_same_indexes(struct schema_work *w, const struct pb_file *posted, const struct pb_file *stored,
+                          bool normalizes)
+{
+    for (int i = 0; i < posted->nodes.n; i++) {
+        const struct pb_node *m = posted->nodes.v[i];
+
+        if (m->kind != NODE_MESSAGE || is_entry(m))
+            continue;
+        const struct pb_node *other = pb_index_find(w, &stored->symbols, m->full_name, BY_NAME);
+        const bool has_one_index = m->number == m->index_in_text;
+
+        if (!other || other->index_in_text != m->index_in_text ||
+            (other->number != m->number && !(normalizes && has_one_index)))
+            return false;
+    }
+    return true;
+}
+
+/* ---- in a record ---- */
+
+/* Rule 3. Returns NULL, and adds a problem if the index fits two messages. */
+static const struct pb_node *message_at(struct schema_work *w, const struct pb_node *scope, int32_t index)
+{
+    const struct pb_node *found = NULL;
+
+    for (int i = index; i >= 0 && i < scope->messages.n && schema_step(w, 1); i++) {
+        const struct pb_node *m = scope->messages.v[i];
+
+        if (m->index_in_text > index)
+            break;
+        if (is_entry(m))
+            continue;
+        if (found) {
+            schema_fail(w,
+                        "the message index %d may mean %.100s or %.100s, because a map is declared before "
+                        "them, and only some clients count maps; declare the maps after the messages",
+                        index, found->full_name + 1, m->full_name + 1);
+            return NULL;
+        }
+        found = m;
+    }
+    return found;
+}
+
+/* Their count comes first. The count 0 stands for the first message. */
+const struct pb_node *pb_take_indexes(struct schema_work *w, const struct pb_node *n, struct slice *payload)
+{
+    const uint8_t *at = payload->p, *end = at + payload->len;
+    int32_t count, index = 0;
+
+    if (!varint_read_i32(&at, end, &count) || count < 0)
+        return NULL;
+    do {
+        if ((count > 0 && !varint_read_i32(&at, end, &index)) || !(n = message_at(w, n, index)))
+            return NULL;
+    } while (--count > 0);
+    *payload = slice_of(at, (size_t)(end - at));
+    return n;
+}
+
+static bool put_path(struct schema_work *w, const struct pb_node *n, int count, struct bytes *out)
+{
+    if (n->parent && !(put_path(w, n->parent, count + 1, out) && message_at(w, n->parent, n->number) == n))
+        return false;
+    pb_put_varint(out, zigzag(n->parent ? n->number : count));
+    return true;
+}
+
+bool pb_put_indexes(struct schema_work *w, const struct pb_node *message, struct bytes *out)
+{
+    const struct pb_node *root = message->file->root;
+
+    ASSERT(message->kind == NODE_MESSAGE);
+    if (is_entry(message))
+        return pb_fail(w, message, "is the entry of a map, so it can't be a record");
+    return put_path(w, message == root->messages.v[0] ? root : message, 0, out);
+}

@@ -13,7 +13,7 @@ BUILD = $(MAKE) --silent --no-print-directory -j$$(nproc)
 # The libraries, by their names in pkg-config. Kerberos and libcurl aren't linked: they are loaded when they are needed.
 PKG_CONFIG ?= pkg-config
 MODULES := libuv libzstd liblz4 snappy zlib libisal libxxhash libprotobuf-c libpcre2-8 libssl libcrypto
-CONSOLE_MODULES := rdkafka libedit sqlite3
+CONSOLE_MODULES := rdkafka libedit sqlite3 libnghttp2
 ALL_MODULES := $(MODULES) $(CONSOLE_MODULES) krb5-gssapi libcurl
 pkg_config = $(shell $(PKG_CONFIG) $(1) 2>/dev/null)
 # Nothing of this one is linked. Its files google/protobuf/*.proto are built in.
@@ -30,7 +30,7 @@ REQUIRE = CC='$(CC)' CPPFLAGS='$(CPPFLAGS)' AR='$(AR)' PKG_CONFIG='$(PKG_CONFIG)
 INSTALL := deploy/packages.sh
 DEBIAN_PACKAGES := gcc libc6-dev python3 pkg-config lemon libuv1-dev libzstd-dev liblz4-dev libsnappy-dev \
 	zlib1g-dev libisal-dev libprotobuf-dev libprotobuf-c-dev protobuf-c-compiler libpcre2-dev libssl-dev \
-	librdkafka-dev libedit-dev libsqlite3-dev libkrb5-dev libxxhash-dev libhttp-parser-dev libcurl4-openssl-dev
+	librdkafka-dev libedit-dev libsqlite3-dev libkrb5-dev libxxhash-dev libhttp-parser-dev libnghttp2-dev libcurl4-openssl-dev
 # Empty if the system has everything, from whatever source.
 BUILD_PACKAGES = $(shell $(REQUIRE) 2>/dev/null || echo $(DEBIAN_PACKAGES))
 
@@ -58,7 +58,7 @@ ALL_CFLAGS := -std=gnu11 -D_GNU_SOURCE $(INCLUDES) $(WARN) $(WERROR) $(CODE_FLAG
 ALL_LDFLAGS := $(LDFLAGS.$(V)) -pthread -Wl,--gc-sections -Wl,-z,relro,-z,now -Wl,--exclude-libs,libweir.a $(CFLAGS) $(LDFLAGS)
 LIBS := $(RAFT_LIBS) $(call pkg_config,--libs $(MODULES)) $(HTTP_LIBS) -lm $(LDLIBS)
 CONSOLE_LIBS := $(call pkg_config,--libs $(CONSOLE_MODULES))
-SQL_LIBS := $(call pkg_config,--libs sqlite3)
+SQL_LIBS := $(call pkg_config,--libs sqlite3 libnghttp2)
 
 # Sources: what lies in a product folder is built; nothing else needs to know. A folder may be missing, because each step
 # of the Dockerfile has only those that it needs.

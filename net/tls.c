@@ -388,6 +388,22 @@ struct tls_expiry tls_context_expiry(const struct tls_context *c)
     return c->expiry;
 }
 
+static int choose_http_version(SSL *ssl, const unsigned char **chosen, unsigned char *chosen_len,
+                               const unsigned char *offered, unsigned offered_len, void *unused)
+{
+    static const unsigned char known[] =
+        "\2h2\10http/1.1"; /* each after its length, the preferred one first */
+    const int result = SSL_select_next_proto((unsigned char **)chosen, chosen_len, known, sizeof(known) - 1,
+                                             offered, offered_len);
+
+    return result == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
+}
+
+void tls_context_offer_http2(struct tls_context *c)
+{
+    SSL_CTX_set_alpn_select_cb(c->ctx, choose_http_version, NULL);
+}
+
 struct tls_context *tls_context_ref(struct tls_context *c)
 {
     atomic_fetch_add(&c->refs, 1);

@@ -27,6 +27,8 @@ bool tls_store_as_pem(struct slice store, const char *store_password, const char
 /* Gives the HTTP client the certificates and rules of a client's context. */
 struct http_tls;
 void tls_context_export(const struct tls_context *c, struct arena *a, struct http_tls *out);
+/* Lets clients choose between HTTP/2 and HTTP/1.1 by ALPN. Call it before the context has a connection. */
+void tls_context_offer_http2(struct tls_context *c);
 struct tls_context *tls_context_ref(struct tls_context *c); /* any thread */
 void tls_context_unref(struct tls_context *c);              /* any thread; NULL is fine */
 

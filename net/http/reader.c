@@ -59,13 +59,31 @@ struct http_reader {
     http_parser parser;
     struct http_request *request;
     struct http_framing framing;
-    struct bytes target, headers, body;
+    struct bytes target, headers, *body;
     enum { IN_TARGET, IN_NAME, IN_VALUE, AFTER_HEAD } place;
-    size_t bytes_read, max;
+    size_t bytes_read;
+    const uint8_t *unchecked; /* the first byte of the input that check_lines() hasn't seen */
+    enum { IN_LINE, AFTER_CR, AFTER_LF, AFTER_DATA } line;
     enum http_read_result result;
 };
 
 enum { CONTINUE = 0, FAIL = -1 };
+
+/* All of a request but the data of its body is lines. A line ends with CR LF, has neither byte elsewhere, and doesn't begin with a blank.
+ * The data of a chunk is followed by CR LF. The parsers allow more, and a proxy that reads such bytes in another way sees other requests
+ * than this server does (RFC 9112, 11.2). */
+static bool check_lines(struct http_reader *r, const uint8_t *end)
+{
+    for (; r->unchecked < end; r->unchecked++) {
+        const uint8_t c = *r->unchecked;
+
+        if ((c == '\n') != (r->line == AFTER_CR) || (r->line == AFTER_DATA && c != '\r') ||
+            (r->line == AFTER_LF && (c == ' ' || c == '\t')))
+            return false;
+        r->line = c == '\r' ? AFTER_CR : c == '\n' ? AFTER_LF : IN_LINE;
+    }
+    return true;
+}
 
 static int on_target(http_parser *p, const char *at, size_t len)
 {
@@ -107,18 +125,16 @@ static int on_head_complete(http_parser *p)
     struct http_reader *r = p->data;
     struct http_request *request = r->request;
 
-    request->method = http_method_str(p->method);
-    request->headers = bytes_slice(&r->headers);
-    request->query = bytes_slice(&r->target);
-    slice_cut(&request->query, '?', &request->path);
+    if (p->http_major != 1 || !http_set_head(request, SLICE(http_method_str(p->method)),
+                                             bytes_slice(&r->target), bytes_slice(&r->headers)))
+        return FAIL;
+    bytes_drop(&r->target);
+    bytes_drop(&r->headers);
 
     const struct slice coding = http_header(request, "Transfer-Encoding");
-    if (p->http_major != 1 || !slice_is(slice_head(request->path, 1), "/") ||
-        (coding.p && !slice_is_caseless(coding, "chunked")))
+    if (coding.p && !slice_is_caseless(coding, "chunked"))
         return FAIL;
-    if (http_count_headers(request, "Host") > 1) /* a proxy may have read the other one (RFC 9112, 3.2) */
-        return FAIL;
-    p->upgrade = false; /* a client that offers HTTP/2 goes on with HTTP/1.1 */
+    p->upgrade = false; /* the body of a request that offers HTTP/2 is still HTTP/1.1 */
     r->framing.is_http_1_1 = p->http_minor > 0;
     r->framing.keep_alive = r->framing.is_http_1_1 && http_should_keep_alive(p);
     r->framing.body_min = coding.p ? 1 : http_header(request, "Content-Length").p ? p->content_length : 0;
@@ -131,11 +147,11 @@ static int on_body(http_parser *p, const char *at, size_t len)
 {
     struct http_reader *r = p->data;
 
-    if (r->body.len + len > r->max) {
-        r->result = READ_TOO_LONG;
+    if (!check_lines(r, (const uint8_t *)at))
         return FAIL;
-    }
-    bytes_add(&r->body, at, len);
+    r->unchecked += len;
+    r->line = len > 0 ? AFTER_DATA : r->line;
+    bytes_add(r->body, at, len);
     return CONTINUE;
 }
 
@@ -143,7 +159,6 @@ static int on_request_complete(http_parser *p)
 {
     struct http_reader *r = p->data;
 
-    r->request->body = r->body.len ? bytes_slice(&r->body) : SLICE("");
     r->result = READ_COMPLETE;
     return pause_parser(p);
 }
@@ -157,8 +172,9 @@ static const http_parser_settings callbacks = {.on_url = on_target,
 
 /* ---- The reader ---- */
 
-struct http_reader *http_reader_new(struct heap *heap, struct http_request *to)
+struct http_reader *http_reader_new(struct http_request *to, struct bytes *body)
 {
+    struct heap *heap = body->heap;
     struct http_reader *r = heap_alloc(heap, sizeof(*r));
 
     init_parser(&r->parser, &callbacks);
@@ -166,7 +182,7 @@ struct http_reader *http_reader_new(struct heap *heap, struct http_request *to)
     r->request = to;
     bytes_init(&r->target, heap);
     bytes_init(&r->headers, heap);
-    bytes_init(&r->body, heap);
+    r->body = body;
     return r;
 }
 
@@ -176,26 +192,25 @@ void http_reader_drop(struct http_reader *r)
         return;
     bytes_drop(&r->target);
     bytes_drop(&r->headers);
-    bytes_drop(&r->body);
-    heap_free(r->body.heap, r);
+    heap_free(r->target.heap, r);
 }
 
-enum http_read_result http_read(struct http_reader *r, struct slice *in, size_t max)
+enum http_read_result http_read(struct http_reader *r, struct slice *in, size_t head_max)
 {
-    const struct slice piece = r->place == AFTER_HEAD ? *in : slice_head(*in, max - r->bytes_read);
+    const struct slice piece = r->place == AFTER_HEAD ? *in : slice_head(*in, head_max - r->bytes_read);
     size_t used;
 
     ASSERT(r->result < READ_COMPLETE);
     if (r->bytes_read == 0 && in->len > 0 &&
         in->p[0] <= ' ') /* the parsers would skip any number of empty lines */
         return r->result = READ_MALFORMED;
-    r->max = max;
+    r->unchecked = piece.p;
     r->result = READ_NEEDS_MORE;
-    if (!run_parser(&r->parser, &callbacks, piece, &used) && r->result != READ_TOO_LONG)
+    if (!run_parser(&r->parser, &callbacks, piece, &used) || !check_lines(r, piece.p + used))
         return r->result = READ_MALFORMED;
     *in = slice_of(in->p + used, in->len - used);
     r->bytes_read += used;
-    if (r->place != AFTER_HEAD && r->bytes_read == max)
+    if (r->place != AFTER_HEAD && r->bytes_read == head_max)
         r->result = READ_TOO_LONG;
     return r->result;
 }
@@ -203,9 +218,4 @@ enum http_read_result http_read(struct http_reader *r, struct slice *in, size_t 
 struct http_framing http_reader_framing(const struct http_reader *r)
 {
     return r->framing;
-}
-
-size_t http_reader_body_bytes(const struct http_reader *r)
-{
-    return r->body.len;
 }

@@ -1,7 +1,8 @@
-/* Reads one request from bytes that arrive in any pieces. The parser is llhttp, or http-parser on a system without it. Pure.
+/* Reads one request of HTTP/1.1 from bytes that arrive in any pieces. The parser is llhttp, or http-parser on a system without it. Pure.
  *
  * Order:  it stops after the head, so that the caller can refuse the request before its body takes memory.
- * Memory: it grows with the bytes that have arrived, never with an announced length. The request points into the reader. */
+ * Memory: it grows with the bytes that have arrived, never with an announced length. The head lies in the request's arena.
+ * Always: both parsers refuse the same malformed lines and chunks. */
 #pragma once
 #include "net/http/request.h"
 
@@ -10,7 +11,7 @@ enum http_read_result {
     READ_HEAD,     /* the request has all but its body. Read on, even if no byte is left */
     READ_COMPLETE, /* this result and those below are the last one */
     READ_MALFORMED,
-    READ_TOO_LONG,
+    READ_TOO_LONG, /* the head */
 };
 
 /* What the head says about the connection. */
@@ -20,9 +21,8 @@ struct http_framing {
 };
 
 struct http_reader;
-struct http_reader *http_reader_new(struct heap *heap, struct http_request *to);
-void http_reader_drop(struct http_reader *r); /* NULL is fine */
-/* Takes bytes off the front of `in`. max: the limit of the head, and after READ_HEAD that of the body. */
-enum http_read_result http_read(struct http_reader *r, struct slice *in, size_t max);
+struct http_reader *http_reader_new(struct http_request *to, struct bytes *body); /* appends to `body` */
+void http_reader_drop(struct http_reader *r);                                     /* NULL is fine */
+/* Takes bytes off the front of `in`. */
+enum http_read_result http_read(struct http_reader *r, struct slice *in, size_t head_max);
 struct http_framing http_reader_framing(const struct http_reader *r); /* all zero before READ_HEAD */
-size_t http_reader_body_bytes(const struct http_reader *r);           /* so far */

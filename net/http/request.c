@@ -28,6 +28,16 @@ int http_count_headers(const struct http_request *r, const char *name)
     return n;
 }
 
+/* Of two headers Host, a proxy may have read the other one (RFC 9112, 3.2). */
+bool http_set_head(struct http_request *r, struct slice method, struct slice target, struct slice headers)
+{
+    r->method = arena_str(&r->arena, method);
+    r->headers = arena_copy(&r->arena, headers);
+    r->query = arena_copy(&r->arena, target);
+    slice_cut(&r->query, '?', &r->path);
+    return slice_starts_with(r->path, "/") && http_count_headers(r, "Host") <= 1;
+}
+
 struct slice http_host(const struct http_request *r)
 {
     const struct slice host = http_header(r, "Host");

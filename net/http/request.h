@@ -7,7 +7,7 @@ struct http_request {
     struct slice path;    /* not decoded, and without what follows a '?' */
     struct slice query;   /* what follows the '?' */
     struct slice headers; /* lines of name:value, for http_header() */
-    struct slice body;    /* null until the request is complete */
+    struct slice body;    /* null until the request is complete, and if it is streamed */
     struct arena arena;   /* for whoever serves the request */
     void *state;          /* the same */
     /* If set, it runs when the response has left, or the client has gone. */
@@ -19,6 +19,8 @@ struct http_request {
     void *arg;                      /* of the server's options */
 };
 
+/* Copies the head into the request's arena. False: it is malformed. */
+bool http_set_head(struct http_request *r, struct slice method, struct slice target, struct slice headers);
 struct slice http_header(const struct http_request *r, const char *name); /* null: there is none */
 int http_count_headers(const struct http_request *r, const char *name);
 /* The header Host, without the port and without brackets. Null: there is none. */

@@ -1,169 +1,258 @@
-/*     ┌───────────────────────── keep-alive ──────────────────────────┐
- *     ▼                                                               │
- *   READING_HEAD ──► ADMITTING ──► READING_BODY ──► SERVING ──► RESPONDING ──► ENDING
- *     └──────────────────┴── a refusal ──┴────────────────────────────┘
- *
- * 1. In ADMITTING and SERVING the server's owner has the request. So the connection has no deadline, and isn't freed.
- * 2. Nothing is read between a request and the end of its response, because a client may close its half of the connection and still
- *    wait. Only a live body and http_watch_client() need to notice that the client has gone.
- * 3. Only a complete request is followed by another one. So no part of a refused request is ever taken for a new one.
- * 4. ENDING drops what the client may still send. Closing at once would reset the connection, and lose the response. */
-#include "net/http/server.h"
+/* The life of connections and exchanges, whatever their protocol. protocol.h has the states. */
 #include "base/check.h"
-#include "base/containers/map.h"
 #include "base/text/ip.h"
 #include "base/text/text.h"
-#include "net/http/reader.h"
-#include "net/stream.h"
-#include <stdio.h>
-
-enum { READ_BYTES = 8192 };
-
-enum state { READING_HEAD, ADMITTING, READING_BODY, SERVING, RESPONDING, ENDING };
-enum after_response { KEEP_ALIVE, CLOSE, DRAIN };
+#include "net/http/protocol.h"
 
 struct client_address {
     uint8_t ip[IP_BYTES];
-    int n_open;
+    int n_places; /* of its open connections */
 };
 
-struct conn {
-    struct stream stream;
-    struct http *http;
-    struct list link;
-    struct timer deadline;
-    enum state state;
-    enum socket_state { OPEN, ABORTED, CLOSED } socket;
-    struct client_address *address; /* while it is open */
+static struct exchange *exchange_of(const struct http_request *r)
+{
+    return container_of(r, struct exchange, request);
+}
 
-    struct http_request request;
-    void (*on_gone)(struct http_request *r);
-    struct http_reader *reader; /* NULL: no byte of a request has arrived */
-    struct slice unread;        /* of `in` */
-    uint8_t in[READ_BYTES];
-
-    enum after_response after_response;
-    struct http_body *body; /* NULL: no piece follows */
-    bool is_live, is_chunked;
-    struct bytes piece; /* empty: nothing is being sent */
-    struct part part;
-    struct out out, interim;
-};
-
-struct http {
-    struct http_options options;
-    struct loop *loop;
-    struct heap *heap;
-    struct listener listener;
-    bool listens;
-    struct stream_tls tls;
-    struct stream_buffers tls_buffers;
-    struct pool_queue handshakes;
-    struct list conns; /* in the order in which they began to wait for their current request */
-    int n_conns;
-    struct map addresses;
-    struct msg *stopped;
-};
+static void set_deadline(struct http_conn *c, struct timer *deadline, int64_t ms)
+{
+    timer_set(c->http->loop, deadline, loop_now(c->http->loop) + ms * NS_PER_MS);
+}
 
 /* ---- Connections ---- */
 
-static void set_deadline(struct conn *c, int64_t ms)
+static void add_places(struct http_conn *c, int n)
 {
-    timer_set(c->http->loop, &c->deadline, loop_now(c->http->loop) + ms * NS_PER_MS);
+    c->http->n_places += n;
+    if (c->address)
+        c->address->n_places += n;
 }
 
-static void count_for_address(struct conn *c)
+static void join_address(struct http_conn *c)
 {
     struct http *h = c->http;
-    const struct slice ip = slice_of(c->request.peer.ip, IP_BYTES);
+    const struct slice ip = slice_of(c->peer.ip, IP_BYTES);
 
     c->address = map_get(&h->addresses, ip);
     if (!c->address) {
         c->address = heap_alloc(h->heap, sizeof(*c->address));
         map_put(&h->addresses, slice_copy_to(c->address->ip, ip), c->address);
     }
-    c->address->n_open++;
 }
 
-static void end_socket(struct conn *c, enum socket_state state)
+static void stop_using_conn(struct http_conn *c)
 {
-    if (c->socket == OPEN && --c->address->n_open == 0)
-        heap_free(c->http->heap, map_remove(&c->http->addresses, slice_of(c->address->ip, IP_BYTES)));
-    c->socket = state;
-}
-
-static void abort_conn(struct conn *c)
-{
-    if (c->socket != OPEN)
+    if (c->client != CLIENT_OPEN)
         return;
-    end_socket(c, ABORTED);
+    c->client = CLIENT_ABORTED;
+    c->address->n_places -= c->n_exchanges ?: 1;
+    if (c->address->n_places == 0)
+        heap_free(c->http->heap, map_remove(&c->http->addresses, slice_of(c->address->ip, IP_BYTES)));
+    c->address = NULL;
+    list_each (it, &c->exchanges) {
+        struct exchange *x = container_of(it, struct exchange, link);
+
+        timer_stop(&x->deadline);
+        if (x->client == CLIENT_OPEN)
+            x->client = CLIENT_ABORTED;
+    }
+}
+
+void http_conn_abort(struct http_conn *c)
+{
+    if (c->client != CLIENT_OPEN)
+        return;
+    stop_using_conn(c);
     stream_close(&c->stream);
     stream_close(&c->stream); /* the second call discards what is queued */
 }
 
-static void on_deadline(struct timer *timer)
+static void on_conn_deadline(struct timer *timer)
 {
-    abort_conn(container_of(timer, struct conn, deadline));
+    http_conn_abort(container_of(timer, struct http_conn, deadline));
 }
 
-static bool is_with_owner(const struct conn *c)
+void http_conn_set_idle(struct http_conn *c)
 {
-    return c->state == ADMITTING || c->state == SERVING;
+    if (c->n_exchanges == 0)
+        set_deadline(c, &c->deadline, c->protocol->idle_ms);
 }
 
-static bool is_busy(const struct conn *c)
-{
-    return is_with_owner(c) || c->state == READING_BODY || c->is_live;
-}
-
-static void end_body(struct conn *c)
-{
-    struct http_body *body = c->body;
-
-    c->body = NULL;
-    if (body)
-        body->end(body);
-}
-
-static void end_request(struct conn *c)
-{
-    end_body(c);
-    if (c->request.on_end)
-        c->request.on_end(&c->request);
-    c->request.on_end = NULL;
-    bytes_drop(&c->piece);
-    arena_drop(&c->request.arena);
-    http_reader_drop(c->reader);
-    c->reader = NULL;
-    c->on_gone = NULL;
-    c->is_live = false;
-}
-
-static void free_conn(struct conn *c)
+static void free_conn_if_unused(struct http_conn *c)
 {
     struct http *h = c->http;
 
-    ASSERT(c->socket == CLOSED && !is_with_owner(c));
-    end_request(c);
+    if (c->client != CLIENT_CLOSED || c->n_exchanges > 0)
+        return;
+    if (c->protocol)
+        c->protocol->close(c);
+    add_places(c, -1);
     timer_stop(&c->deadline);
     list_remove(&c->link);
+    bytes_drop(&c->output);
     heap_free(h->heap, c);
-    if (--h->n_conns > 0)
+    ASSERT((h->n_places == 0) == list_empty(&h->conns));
+    if (h->n_places > 0)
         return;
     stream_buffers_drop(&h->tls_buffers);
     if (h->stopped)
         loop_return(h->stopped);
 }
 
-/* Takes the request back from the owner. False: the client has gone, and `c` must not be used. */
-static bool enter_state(struct conn *c, enum state state)
-{
-    const bool is_open = c->socket == OPEN;
+/* ---- The end of an exchange ---- */
 
-    c->state = is_open ? state : ENDING;
-    if (c->socket == CLOSED)
-        free_conn(c);
-    return is_open;
+static bool is_with_owner(const struct exchange *x)
+{
+    return x->state == ADMITTING || x->state == SERVING;
+}
+
+static void end_body(struct exchange *x)
+{
+    struct http_body *body = x->body;
+
+    x->body = NULL;
+    if (body)
+        body->end(body);
+}
+
+static void end_request(struct exchange *x)
+{
+    x->state = ENDING;
+    end_body(x);
+    if (x->request.on_end)
+        x->request.on_end(&x->request);
+    x->request.on_end = NULL;
+    bytes_drop(&x->piece);
+    bytes_drop(&x->received);
+    arena_drop(&x->request.arena);
+}
+
+void exchange_free(struct exchange *x)
+{
+    struct http_conn *c = x->conn;
+
+    ASSERT(!is_with_owner(x));
+    end_request(x);
+    timer_stop(&x->deadline);
+    list_remove(&x->link);
+    heap_free(c->http->heap, x);
+    if (--c->n_exchanges > 0)
+        add_places(c, -1);
+    http_conn_set_idle(c);
+    free_conn_if_unused(c);
+}
+
+static void close_exchange(struct exchange *x)
+{
+    ASSERT(x->client == CLIENT_ABORTED);
+    x->client = CLIENT_CLOSED;
+    timer_stop(&x->deadline);
+    if (!is_with_owner(x))
+        exchange_free(x);
+    else if (x->on_gone)
+        x->on_gone(&x->request);
+}
+
+void exchange_detach(struct exchange *x)
+{
+    ASSERT(x->client == CLIENT_OPEN);
+    x->client = CLIENT_ABORTED;
+    set_deadline(x->conn, &x->deadline, 0);
+}
+
+void http_abort(struct http_request *r)
+{
+    struct exchange *x = exchange_of(r);
+
+    if (x->client == CLIENT_OPEN)
+        x->conn->protocol->abort(x);
+}
+
+static void on_exchange_deadline(struct timer *timer)
+{
+    struct exchange *x = container_of(timer, struct exchange, deadline);
+
+    if (x->client == CLIENT_OPEN)
+        http_abort(&x->request);
+    else
+        close_exchange(x);
+}
+
+/* For an exchange that the owner gives back. If the client has gone, it returns true, and `x` must not be used. */
+static bool end_if_gone(struct exchange *x)
+{
+    if (x->client == CLIENT_OPEN)
+        return false;
+    x->state = ENDING;
+    if (x->client == CLIENT_CLOSED)
+        exchange_free(x);
+    return true;
+}
+
+/* ---- Places ---- */
+
+/* With HTTP/2, a client can also keep the server waiting for the end of a request that may have no body. admit() doesn't limit those. */
+static bool is_busy(const struct exchange *x)
+{
+    return is_with_owner(x) || (x->state == READING_BODY && x->request.route->body_max > 0) ||
+           (x->state == RESPONDING && x->is_live);
+}
+
+static struct exchange *find_spare_exchange(const struct http_conn *c)
+{
+    list_each (it, &c->exchanges) {
+        struct exchange *x = container_of(it, struct exchange, link);
+
+        if (x->client == CLIENT_OPEN && !is_busy(x))
+            return x;
+    }
+    return NULL;
+}
+
+static bool is_responding(const struct exchange *x)
+{
+    return x && x->state == RESPONDING;
+}
+
+/* Neither idle clients nor slow readers can keep a new client out, and a flood displaces only its own connections and requests. */
+static void take_place(struct http_conn *newcomer)
+{
+    struct http *h = newcomer->http;
+    struct http_conn *chosen = NULL;
+    struct exchange *chosen_spare = NULL;
+
+    add_places(newcomer, 1);
+    if (h->n_places <= h->options.conns_max)
+        return;
+    list_each (it, &h->conns) {
+        struct http_conn *c = container_of(it, struct http_conn, link);
+        struct exchange *spare = find_spare_exchange(c);
+
+        if (c->client != CLIENT_OPEN || (c->n_exchanges > 0 && !spare))
+            continue;
+        const int lead = chosen ? c->address->n_places - chosen->address->n_places : 1;
+        const bool is_idler = is_responding(chosen_spare) && !is_responding(spare) && c != newcomer;
+
+        if (lead > 0 || (lead == 0 && is_idler)) {
+            chosen = c;
+            chosen_spare = spare;
+        }
+    }
+    ASSERT(chosen); /* the newcomer isn't busy yet */
+    if (chosen->n_exchanges > 1)
+        http_abort(&chosen_spare->request);
+    else
+        http_conn_abort(chosen);
+}
+
+int http_count_busy(const struct http *h)
+{
+    int n = 0;
+
+    list_each (conn, &h->conns)
+        list_each (it, &container_of(conn, struct http_conn, link)->exchanges)
+            n += is_busy(container_of(it, struct exchange, link));
+    return n;
 }
 
 /* ---- Routes ---- */
@@ -187,142 +276,80 @@ static void add_allow_header(const struct http *h, struct bytes *to)
 
 /* ---- The response ---- */
 
-static void read_request(struct conn *c);
-static void on_piece_sent(struct out *out, enum err err);
-
-static void finish_response(struct conn *c)
+static void finish_response(struct exchange *x)
 {
-    end_request(c);
-    c->state = c->after_response == KEEP_ALIVE ? READING_HEAD : ENDING;
-    set_deadline(c, c->state == READING_HEAD ? HTTP_IDLE_MS : HTTP_REQUEST_MS);
+    struct http_conn *c = x->conn;
+
+    set_deadline(c, &x->deadline, HTTP_REQUEST_MS);
+    end_request(x); /* the owner may abort the connection */
     list_remove(&c->link);
     list_add(&c->http->conns, &c->link);
-    if (c->after_response == CLOSE) {
-        stream_close(&c->stream);
-        return;
-    }
-    stream_resume_reading(&c->stream);
-    if (c->state == READING_HEAD && c->unread.len > 0)
-        read_request(c);
+    if (x->client == CLIENT_OPEN)
+        c->protocol->finish(x);
 }
 
-static bool add_chunk(struct http_body *body, struct bytes *to)
+/* Sends what x->piece has, or else the next piece of the body. */
+static void send_piece(struct exchange *x)
 {
-    char size[sizeof("00000000\r\n")];
-    const size_t size_at = to->len, size_len = sizeof(size) - 1;
-
-    (void)bytes_more(to, size_len);
-    const bool has_more = body->more(body, to);
-    const size_t len = to->len - size_at - size_len;
-
-    (void)snprintf(size, sizeof(size), "%08x\r\n", (unsigned)len);
-    memcpy(to->p + size_at, size, size_len);
-    bytes_printf(to, "\r\n");
-    if (len == 0) /* an empty chunk would end the body */
-        to->len = size_at;
-    if (!has_more)
-        bytes_printf(to, "0\r\n\r\n");
-    return has_more;
-}
-
-/* Sends what c->piece has, together with the next piece of the body. */
-static void send_piece(struct conn *c)
-{
-    ASSERT(c->state == RESPONDING && c->socket == OPEN);
-    while (c->body) {
-        if (!(c->is_chunked ? add_chunk(c->body, &c->piece) : c->body->more(c->body, &c->piece)))
-            end_body(c);
-        if (c->piece.len > 0 || c->is_live)
+    ASSERT(x->state == RESPONDING && x->client == CLIENT_OPEN && !x->is_sending);
+    while (x->body) {
+        if (!x->body->more(x->body, &x->piece))
+            end_body(x);
+        if (x->piece.len > 0 || x->is_live)
             break;
     }
-    if (c->piece.len > 0) {
-        c->part = (struct part){.mem = bytes_slice(&c->piece), .len = c->piece.len};
-        c->out = (struct out){.v = &c->part, .n = 1, .done = on_piece_sent};
-        if (!c->is_live)
-            set_deadline(c, HTTP_PIECE_MS);
-        stream_send(&c->stream, &c->out);
-    } else if (!c->body) {
-        finish_response(c);
-    }
+    if (x->client != CLIENT_OPEN)
+        return;
+    x->is_sending = x->conn->protocol->send(x);
+    if (x->is_sending && !x->is_live)
+        set_deadline(x->conn, &x->deadline, HTTP_PIECE_MS);
+    else if (!x->is_sending && !x->body)
+        finish_response(x);
 }
 
-static void on_piece_sent(struct out *out, enum err err)
+void exchange_on_sent(struct exchange *x)
 {
-    struct conn *c = container_of(out, struct conn, out);
-
-    if (err || c->socket != OPEN)
-        return; /* on_closed() follows */
-    c->piece.len = 0;
-    send_piece(c);
+    ASSERT(x->is_sending && x->client == CLIENT_OPEN);
+    x->is_sending = false;
+    x->piece.len = x->piece_at = 0;
+    if (x->body)
+        send_piece(x);
+    else
+        finish_response(x);
 }
 
-static const char *reason_phrase(int status)
+/* `text` is the whole body, unless x->body makes it. */
+static void respond(struct exchange *x, int status, const char *type, struct slice text)
 {
-    static const struct {
-        int status;
-        const char *phrase;
-    } phrases[] = {{200, "OK"},
-                   {400, "Bad Request"},
-                   {401, "Unauthorized"},
-                   {403, "Forbidden"},
-                   {404, "Not Found"},
-                   {405, "Method Not Allowed"},
-                   {406, "Not Acceptable"},
-                   {409, "Conflict"},
-                   {413, "Content Too Large"},
-                   {415, "Unsupported Media Type"},
-                   {422, "Unprocessable Content"},
-                   {500, "Internal Server Error"},
-                   {503, "Service Unavailable"}};
+    const struct http *h = x->conn->http;
+    struct bytes headers = {.heap = h->heap};
 
-    for (size_t i = 0; i < sizeof(phrases) / sizeof(phrases[0]); i++)
-        if (phrases[i].status == status)
-            return phrases[i].phrase;
-    return "";
-}
-
-static enum after_response decide_after_response(const struct conn *c)
-{
-    const struct http_framing framing = http_reader_framing(c->reader);
-    const bool has_sent_all = c->state == SERVING || (c->state == ADMITTING && framing.body_min == 0);
-    /* With keep-alive, clients that send requests without a pause could keep all connections busy. */
-    const bool is_crowded = c->http->n_conns > c->http->options.conns_max / 2;
-
-    if (c->is_live || (has_sent_all && !framing.keep_alive))
-        return CLOSE;
-    return c->state == SERVING && !is_crowded ? KEEP_ALIVE : DRAIN;
-}
-
-/* Writes the head, except for the body's length and the empty line. Returns false like enter_state(). */
-static bool begin_response(struct conn *c, int status, const char *type)
-{
-    ASSERT(c->state < RESPONDING && c->piece.len == 0);
-    c->after_response = decide_after_response(c);
-    bytes_printf(&c->piece,
-                 "HTTP/1.1 %d %s\r\nContent-Type: %s\r\nCache-Control: no-store\r\n"
-                 "X-Content-Type-Options: nosniff\r\n%s",
-                 status, reason_phrase(status), type, c->http->options.headers);
-    if (c->after_response != KEEP_ALIVE)
-        bytes_printf(&c->piece, "Connection: close\r\n");
+    ASSERT(x->state < RESPONDING);
+    if (end_if_gone(x))
+        return;
+    bytes_printf(&headers,
+                 "Content-Type: %s\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n%s", type,
+                 h->options.headers);
     if (status == 405)
-        add_allow_header(c->http, &c->piece);
-    return enter_state(c, RESPONDING);
+        add_allow_header(h, &headers);
+    if (!x->body)
+        bytes_printf(&headers, "Content-Length: %zu\r\n", text.len);
+    x->conn->protocol->write_head(x, status, bytes_slice(&headers));
+    bytes_drop(&headers);
+    if (strcmp(x->request.method, "HEAD") != 0)
+        bytes_add(&x->piece, text.p, text.len);
+    x->state = RESPONDING;
+    send_piece(x);
 }
 
 void http_respond(struct http_request *r, int status, const char *type, struct slice text)
 {
-    struct conn *c = container_of(r, struct conn, request);
-
-    if (!begin_response(c, status, type))
-        return;
-    bytes_printf(&c->piece, "Content-Length: %zu\r\n\r\n", text.len);
-    bytes_add(&c->piece, text.p, text.len);
-    send_piece(c);
+    respond(exchange_of(r), status, type, text);
 }
 
 void http_respond_text(struct http_request *r, int status, const char *text)
 {
-    const struct http_options *o = &container_of(r, struct conn, request)->http->options;
+    const struct http_options *o = &exchange_of(r)->conn->http->options;
 
     if (o->respond_text)
         o->respond_text(r, status, text);
@@ -332,39 +359,70 @@ void http_respond_text(struct http_request *r, int status, const char *text)
 
 void http_respond_in_pieces(struct http_request *r, const char *type, struct http_body *body)
 {
-    struct conn *c = container_of(r, struct conn, request);
+    struct exchange *x = exchange_of(r);
 
-    ASSERT(c->state == SERVING);
-    c->body = body;
-    c->is_live = body->is_live;
-    c->is_chunked = http_reader_framing(c->reader).is_http_1_1 && (!c->is_live || body->marks_end);
-    if (!begin_response(c, 200, type))
-        return;
-    bytes_printf(&c->piece, "%s\r\n", c->is_chunked ? "Transfer-Encoding: chunked\r\n" : "");
-    if (c->is_live)
-        stream_resume_reading(&c->stream);
-    send_piece(c);
+    ASSERT(x->state == SERVING);
+    x->body = body;
+    x->is_live = body->is_live;
+    respond(x, 200, type, SLICE_NULL);
 }
 
 void http_resume(struct http_request *r)
 {
-    struct conn *c = container_of(r, struct conn, request);
+    struct exchange *x = exchange_of(r);
 
-    ASSERT(c->is_live && c->body);
-    if (c->socket == OPEN && c->piece.len == 0)
-        send_piece(c);
+    ASSERT(x->is_live && x->body);
+    if (x->client == CLIENT_OPEN && !x->is_sending)
+        send_piece(x);
 }
 
 /* ---- The request ---- */
 
-static void begin_request(struct conn *c)
+struct exchange *exchange_new(struct http_conn *c, int32_t stream_id)
 {
     struct http *h = c->http;
+    struct exchange *x = heap_alloc(h->heap, sizeof(*x));
 
-    c->request = (struct http_request){.peer = c->request.peer, .arg = h->options.arg};
-    arena_init(&c->request.arena, h->heap, SIZE_MAX);
-    c->reader = http_reader_new(h->heap, &c->request);
-    set_deadline(c, HTTP_REQUEST_MS);
+    ASSERT(c->client == CLIENT_OPEN);
+    *x = (struct exchange){.request = {.method = "", .peer = c->peer, .arg = h->options.arg},
+                           .conn = c,
+                           .deadline.fire = on_exchange_deadline,
+                           .stream_id = stream_id,
+                           .received.heap = h->heap,
+                           .piece.heap = h->heap};
+    arena_init(&x->request.arena, h->heap, SIZE_MAX);
+    list_add(&c->exchanges, &x->link);
+    timer_stop(&c->deadline);
+    set_deadline(c, &x->deadline, HTTP_REQUEST_MS);
+    if (++c->n_exchanges > 1)
+        take_place(c);
+    return x;
+}
+
+void exchange_on_malformed(struct exchange *x)
+{
+    if (x->state == READING_HEAD || x->state == READING_BODY)
+        http_respond_text(&x->request, 400, "This isn't an HTTP request.\n");
+    else
+        http_abort(&x->request);
+}
+
+void exchange_on_long_head(struct exchange *x)
+{
+    ASSERT(x->state == READING_HEAD);
+    http_respond_text(&x->request, 400, "The headers of the request are too long.\n");
+}
+
+void exchange_on_head(struct exchange *x)
+{
+    const struct http *h = x->conn->http;
+    struct http_request *r = &x->request;
+
+    ASSERT(x->state == READING_HEAD && x->client == CLIENT_OPEN);
+    timer_stop(&x->deadline);
+    x->state = ADMITTING;
+    r->route = find_route(h, r->method, r->path);
+    h->options.admit(r);
 }
 
 static void refuse_long_body(struct http_request *r)
@@ -374,197 +432,181 @@ static void refuse_long_body(struct http_request *r)
                                    r->route->body_max));
 }
 
-static void read_request(struct conn *c)
+void http_admit(struct http_request *r)
 {
-    const struct http_options *o = &c->http->options;
-    struct http_request *r = &c->request;
+    struct exchange *x = exchange_of(r);
+    const struct http *h = x->conn->http;
 
-    ASSERT(c->state == READING_HEAD || c->state == READING_BODY);
-    if (!c->reader)
-        begin_request(c);
-    const size_t pieces = http_reader_body_bytes(c->reader) / HTTP_PIECE;
-
-    switch (http_read(c->reader, &c->unread, c->state == READING_HEAD ? o->head_max : r->route->body_max)) {
-    case READ_NEEDS_MORE:
-        ASSERT(c->unread.len == 0);
-        if (http_reader_body_bytes(c->reader) / HTTP_PIECE > pieces)
-            set_deadline(c, HTTP_PIECE_MS);
-        break;
-    case READ_HEAD:
-        timer_stop(&c->deadline);
-        c->state = ADMITTING;
-        r->route = find_route(c->http, r->method, r->path);
-        o->admit(r);
-        break;
-    case READ_COMPLETE:
-        ASSERT(c->state == READING_BODY);
-        timer_stop(&c->deadline);
-        c->state = SERVING;
-        r->route->serve(r);
-        break;
-    case READ_MALFORMED:
-        http_respond_text(r, 400, "This isn't an HTTP request.\n");
-        break;
-    case READ_TOO_LONG:
-        if (c->state == READING_HEAD)
-            http_respond_text(r, 400, "The headers of the request are too long.\n");
-        else
-            refuse_long_body(r);
-        break;
+    ASSERT(x->state == ADMITTING);
+    if (!find_route(h, r->method, SLICE_NULL)) {
+        http_respond_text(r, 405, "This method isn't supported here.\n");
+    } else if (!r->route) {
+        http_respond_text(r, 404, h->options.not_found);
+    } else if (x->body_min > r->route->body_max) {
+        refuse_long_body(r);
+    } else if (!end_if_gone(x)) {
+        x->state = READING_BODY;
+        set_deadline(x->conn, &x->deadline, HTTP_PIECE_MS);
+        x->conn->protocol->begin_body(x);
     }
 }
 
-static void on_interim_sent(struct out *out, enum err err)
+bool exchange_is_streamed(const struct exchange *x)
 {
-    (void)err; /* on_closed() gets it too */
+    return x->request.route && x->request.route->body_max == HTTP_STREAMED;
 }
 
-static void begin_body(struct conn *c)
+/* A response that isn't live needs no more of a streamed body. */
+bool exchange_wants_body(const struct exchange *x)
 {
-    static const char text[] = "HTTP/1.1 100 Continue\r\n\r\n";
-    static const struct part interim = {.mem = {(uint8_t *)text, sizeof(text) - 1}, .len = sizeof(text) - 1};
+    return !x->is_complete &&
+           (x->state == READING_BODY || x->state == SERVING || (x->state == RESPONDING && x->is_live));
+}
 
-    if (http_reader_framing(c->reader).is_http_1_1 &&
-        slice_is_caseless(http_header(&c->request, "Expect"), "100-continue")) {
-        c->interim = (struct out){.v = &interim, .n = 1, .done = on_interim_sent};
-        stream_send(&c->stream, &c->interim);
+static void serve(struct exchange *x)
+{
+    struct http_request *r = &x->request;
+
+    timer_stop(&x->deadline);
+    x->state = SERVING;
+    if (!exchange_is_streamed(x))
+        r->body = x->received.len > 0 ? bytes_slice(&x->received) : SLICE("");
+    r->route->serve(r);
+}
+
+void exchange_on_body(struct exchange *x)
+{
+    void (*on_more)(struct http_request * r) = x->on_more;
+
+    ASSERT(x->state != READING_HEAD && x->client == CLIENT_OPEN);
+    if (x->state != READING_BODY) {
+        x->on_more = NULL;
+        if (on_more && x->state != ENDING)
+            on_more(&x->request);
+    } else if (x->received.len > x->request.route->body_max) {
+        refuse_long_body(&x->request);
+    } else if (x->is_complete || exchange_is_streamed(x)) {
+        serve(x);
+    } else if (x->received.len / HTTP_PIECE > x->pieces_received) {
+        x->pieces_received = x->received.len / HTTP_PIECE;
+        set_deadline(x->conn, &x->deadline, HTTP_PIECE_MS);
     }
-    set_deadline(c, HTTP_PIECE_MS);
-    stream_resume_reading(&c->stream);
-    read_request(c);
+}
+
+bool http_take_body(struct http_request *r, struct bytes *to, void (*on_more)(struct http_request *r))
+{
+    struct exchange *x = exchange_of(r);
+    const size_t len = x->received.len;
+
+    ASSERT(exchange_is_streamed(x) && x->state >= SERVING);
+    bytes_add(to, x->received.p, len);
+    bytes_drop(&x->received);
+    x->on_more = x->is_complete ? NULL : on_more;
+    if (x->client == CLIENT_OPEN && len > 0)
+        x->conn->protocol->body_taken(x, len);
+    return !x->is_complete;
 }
 
 bool http_peer_name(const struct http_request *r, struct bytes *to)
 {
-    return stream_peer_name(&container_of(r, struct conn, request)->stream, to);
+    return stream_peer_name(&exchange_of(r)->conn->stream, to);
 }
 
 bool http_waits_for_client(const struct http_request *r)
 {
-    const struct conn *c = container_of(r, struct conn, request);
-
-    return c->state == READING_BODY || c->piece.len > 0;
-}
-
-void http_abort(struct http_request *r)
-{
-    abort_conn(container_of(r, struct conn, request));
+    return exchange_of(r)->state == READING_BODY || exchange_of(r)->is_sending;
 }
 
 void http_watch_client(struct http_request *r, void (*on_gone)(struct http_request *r))
 {
-    struct conn *c = container_of(r, struct conn, request);
+    struct exchange *x = exchange_of(r);
 
-    ASSERT(c->state == SERVING);
-    c->on_gone = on_gone;
-    stream_resume_reading(&c->stream);
-}
-
-void http_admit(struct http_request *r)
-{
-    struct conn *c = container_of(r, struct conn, request);
-
-    ASSERT(c->state == ADMITTING);
-    if (!find_route(c->http, r->method, SLICE_NULL))
-        http_respond_text(r, 405, "This method isn't supported here.\n");
-    else if (!r->route)
-        http_respond_text(r, 404, c->http->options.not_found);
-    else if (http_reader_framing(c->reader).body_min > r->route->body_max)
-        refuse_long_body(r);
-    else if (enter_state(c, READING_BODY))
-        begin_body(c);
+    ASSERT(x->state == SERVING);
+    x->on_gone = on_gone;
+    stream_resume_reading(&x->conn->stream);
 }
 
 /* ---- The socket ---- */
-
-static bool is_reading(const struct conn *c)
-{
-    return c->state == READING_HEAD || c->state == READING_BODY;
-}
-
-static bool is_watched(const struct conn *c)
-{
-    return c->state == SERVING && c->on_gone;
-}
 
 static void on_open(struct sock *s)
 {
     (void)s; /* the client speaks first */
 }
 
+/* The first bytes stay in the buffer until they tell the protocol. */
+static size_t count_kept_bytes(const struct http_conn *c)
+{
+    return c->protocol ? 0 : c->unread.len;
+}
+
 static struct slice get_buffer(struct sock *s)
 {
-    struct conn *c = container_of(s, struct conn, stream.sock);
-    const bool reads =
-        is_reading(c) || c->is_live || c->state == ENDING || (is_watched(c) && c->unread.len == 0);
+    struct http_conn *c = container_of(s, struct http_conn, stream.sock);
+    const size_t kept = count_kept_bytes(c);
 
-    return reads ? slice_of(c->in, sizeof(c->in)) : SLICE_NULL;
+    return !c->protocol || c->protocol->wants_input(c) ? slice_of(c->in + kept, sizeof(c->in) - kept)
+                                                       : SLICE_NULL;
+}
+
+/* A client of HTTP/2 begins with the method PRI, with or without TLS. NULL: too few bytes have arrived. */
+static const struct http_protocol *detect_protocol(const struct http *h, struct slice first_bytes)
+{
+    const struct slice method = SLICE("PRI "), start = slice_head(first_bytes, method.len);
+
+    if (!h->options.http2 || !slice_eq(start, slice_head(method, start.len)))
+        return &http1_protocol;
+    return start.len == method.len ? h->options.http2 : NULL;
 }
 
 static void on_received(struct sock *s, size_t len)
 {
-    struct conn *c = container_of(s, struct conn, stream.sock);
+    struct http_conn *c = container_of(s, struct http_conn, stream.sock);
 
-    if (!is_reading(c) && !is_watched(c))
-        return;
-    ASSERT(c->unread.len == 0);
-    c->unread = slice_of(c->in, len);
-    if (is_reading(c))
-        read_request(c);
+    c->unread = slice_of(c->in, count_kept_bytes(c) + len);
+    if (!c->protocol && (c->protocol = detect_protocol(c->http, c->unread)))
+        c->protocol->open(c);
+    if (c->protocol && c->client == CLIENT_OPEN)
+        c->protocol->read(c);
+}
+
+static struct exchange *find_aborted_exchange(const struct http_conn *c)
+{
+    list_each (it, &c->exchanges)
+        if (container_of(it, struct exchange, link)->client == CLIENT_ABORTED)
+            return container_of(it, struct exchange, link);
+    return NULL;
 }
 
 static void on_closed(struct sock *s, enum err why)
 {
-    struct conn *c = container_of(s, struct conn, stream.sock);
+    struct http_conn *c = container_of(s, struct http_conn, stream.sock);
 
-    end_socket(c, CLOSED);
-    if (is_watched(c))
-        c->on_gone(&c->request);
-    else if (!is_with_owner(c))
-        free_conn(c);
+    stop_using_conn(c);
+    for (struct exchange *x; (x = find_aborted_exchange(c));) /* the owner may end any of them meanwhile */
+        close_exchange(x);
+    c->client = CLIENT_CLOSED;
+    free_conn_if_unused(c);
 }
 
 static const struct sock_ops conn_ops = {
     .open = on_open, .get_buffer = get_buffer, .received = on_received, .closed = on_closed};
 
-/* Neither idle clients nor slow readers can keep a new client out, and a flood displaces only its own connections. */
-static struct conn *choose_conn_to_close(struct http *h, struct conn *newest)
-{
-    struct conn *chosen = newest;
-    int most = 0;
-
-    list_each (it, &h->conns) {
-        struct conn *c = container_of(it, struct conn, link);
-
-        if (c->socket != OPEN || is_busy(c))
-            continue;
-        const int n = c->address->n_open;
-        const bool is_idler = chosen->state == RESPONDING && c->state != RESPONDING && c != newest;
-
-        if (n > most || (n == most && is_idler)) {
-            chosen = c;
-            most = n;
-        }
-    }
-    return chosen;
-}
-
 static void on_conn_arrived(struct listener *l, int ticket, const struct addr *peer)
 {
     struct http *h = container_of(l, struct http, listener);
-    struct conn *c = heap_alloc(h->heap, sizeof(*c));
+    struct http_conn *c = heap_alloc(h->heap, sizeof(*c));
 
     c->http = h;
-    c->request.peer = *peer;
-    count_for_address(c);
-    bytes_init(&c->piece, h->heap);
-    list_add(&h->conns, &c->link);
+    c->peer = *peer;
+    c->deadline.fire = on_conn_deadline;
+    join_address(c);
+    bytes_init(&c->output, h->heap);
+    list_init(&c->exchanges);
     list_init(&c->deadline.link);
-    c->deadline.fire = on_deadline;
+    list_add(&h->conns, &c->link);
     stream_adopt(&c->stream, h->loop, &conn_ops, ticket, &h->tls);
-    set_deadline(c, HTTP_REQUEST_MS);
-    if (++h->n_conns > h->options.conns_max)
-        abort_conn(choose_conn_to_close(h, c));
+    set_deadline(c, &c->deadline, HTTP_REQUEST_MS);
+    take_place(c);
 }
 
 /* ---- The server ---- */
@@ -592,6 +634,8 @@ void http_set_tls(struct http *h, struct tls_context *tls)
 {
     ASSERT(h->options.pool);
     h->tls.context = tls;
+    if (tls && h->options.http2)
+        tls_context_offer_http2(tls);
 }
 
 enum err http_listen(struct http *h, struct addr *at)
@@ -602,19 +646,10 @@ enum err http_listen(struct http *h, struct addr *at)
     return err;
 }
 
-int http_count_busy(const struct http *h)
-{
-    int n = 0;
-
-    list_each (it, &h->conns)
-        n += is_busy(container_of(it, struct conn, link));
-    return n;
-}
-
 void http_close_connections(struct http *h)
 {
     list_each (it, &h->conns)
-        abort_conn(container_of(it, struct conn, link));
+        http_conn_abort(container_of(it, struct http_conn, link));
 }
 
 void http_stop(struct http *h, struct msg *call)
@@ -624,13 +659,13 @@ void http_stop(struct http *h, struct msg *call)
     h->listens = false;
     http_close_connections(h);
     h->stopped = call;
-    if (h->n_conns == 0)
+    if (h->n_places == 0)
         loop_return(call);
 }
 
 void http_drop(struct http *h)
 {
-    ASSERT(h->n_conns == 0);
+    ASSERT(h->n_places == 0);
     map_drop(&h->addresses);
     heap_free(h->heap, h);
 }

@@ -1,23 +1,32 @@
-/* An HTTP/1.1 server with a table of routes. README.md has the recipe for a new route.
+/* A server of HTTP/1.1 and HTTP/2, with a table of routes. Routes can't tell the two apart. README.md has the recipe for a new route.
  *
  *   the head arrives ──► admit() ──http_admit()──► the body arrives ──► the route's serve() ──► http_respond()
  *                           └── a refusal ──────────────────────────────────────────────────────────┘
  *
  * Loop:   one NET loop. Another loop may set the server up before http_listen(), and drop it.
- * Order:  a connection has one request at a time. admit() and serve() may go on later, and the request stays valid until they do, even if
- *         the client has gone. If the body never arrives, serve() isn't called: so admit() keeps its results in the request's arena.
- * Memory: `conns_max` connections, each with a head and a piece of a response. Only an admitted request has a body.
- * Always: 1. One connection too many closes one of the address that has the most: the one that has waited longest for a request, else the
- *            oldest one that is getting a response, else itself. It never closes a busy one: see http_count_busy().
+ * Order:  a connection has one request at a time, or with HTTP/2 up to HTTP2_STREAMS_MAX. admit() and serve() may go on later, and the
+ *         request stays valid until they do, even if the client has gone. If the body never arrives, serve() isn't called: so admit()
+ *         keeps its results in the request's arena.
+ * Memory: `conns_max` places, each with a head and a piece of a response. A connection takes one place, and one more for each request
+ *         beside its first. Only an admitted request has more of a body than the few kilobytes that came with its head.
+ * Always: 1. One place too many is taken from the address that has the most: from the connection that has waited longest for a request,
+ *            else from the oldest one that is getting a response, else from the newcomer. A busy request keeps its place: see
+ *            http_count_busy().
  *         2. A client has HTTP_REQUEST_MS for a head, HTTP_PIECE_MS for each piece of a body in either direction, and HTTP_IDLE_MS between
- *            two requests.
- *         3. While more than half of the connections are in use, each response ends its connection. */
+ *            two requests. With HTTP/2 it has HTTP2_IDLE_MS between them, because some of those clients never connect again.
+ *         3. While more than half of the places are in use, each response of HTTP/1.1 ends its connection. */
 #pragma once
 #include "net/http/request.h"
 
 #define HTTP_TEXT "text/plain; charset=utf-8"
 
 enum { HTTP_PIECE = 64 * 1024, HTTP_REQUEST_MS = 5000, HTTP_PIECE_MS = 20000, HTTP_IDLE_MS = 75000 };
+enum { HTTP2_STREAMS_MAX = 100, HTTP2_IDLE_MS = 24 * 3600 * 1000 };
+
+/* The `body_max` of a route whose body may be endless. Its serve() runs at once, and calls http_take_body(). Such a body has no time
+ * limit, so it is for trusted clients. */
+#define HTTP_STREAMED SIZE_MAX
+enum { HTTP_UNTAKEN_MAX = 4 << 20 }; /* the client must wait while about so many bytes aren't taken */
 
 struct http_route {
     const char *method;
@@ -27,6 +36,9 @@ struct http_route {
     size_t body_max;
     const void *data; /* for admit() and serve() */
 };
+
+/* Only a program that names it needs nghttp2. */
+extern const struct http_protocol http2_protocol;
 
 struct pool;
 struct http_options {                /* what it points to must outlive the server */
@@ -40,8 +52,9 @@ struct http_options {                /* what it points to must outlive the serve
     const char *not_found; /* the text of a 404 */
     int conns_max;
     size_t head_max;
-    bool waits_for_data; /* as in struct listener */
-    struct pool *pool;   /* for TLS handshakes; NULL: it never has TLS */
+    bool waits_for_data;               /* as in struct listener */
+    struct pool *pool;                 /* for TLS handshakes; NULL: it never has TLS */
+    const struct http_protocol *http2; /* &http2_protocol; NULL: only HTTP/1.1 */
 };
 
 struct http;
@@ -59,10 +72,14 @@ void http_drop(struct http *h);
 
 bool http_peer_name(const struct http_request *r, struct bytes *to); /* stream_peer_name(), inside admit() */
 bool http_waits_for_client(const struct http_request *r); /* to send the body, or to read the response */
-void http_abort(struct http_request *r); /* closes its connection; the request ends in a later callback */
-/* For a serve() that takes long: `on_gone` runs if the client closes its half of the connection before the response begins. It must not
- * respond. */
+void http_abort(
+    struct http_request *r); /* closes its connection or stream; the request ends in a later callback */
+/* For a serve() that takes long: `on_gone` runs if the client closes its half of the connection, or resets the stream, before the
+ * response begins. It must not respond. */
 void http_watch_client(struct http_request *r, void (*on_gone)(struct http_request *r));
+/* For HTTP_STREAMED: appends what has arrived, and returns false once that is all. If more may come, `on_more` runs once when it has, unless
+ * the request ends first. */
+bool http_take_body(struct http_request *r, struct bytes *to, void (*on_more)(struct http_request *r));
 /* Lets a request go on to its route. The server itself refuses it if there is none, or if its body is too long. */
 void http_admit(struct http_request *r);
 /* Copies `text`. type: the media type. The request must not be used afterwards. */
@@ -75,8 +92,8 @@ struct http_body {
     bool (*more)(struct http_body *body, struct bytes *to);
     /* Runs once, even if the client disconnects, and may free `body`. It ends the request. */
     void (*end)(struct http_body *body);
-    /* A live body may have nothing to append, and then waits for http_resume(). It has no time limit, so it is for trusted clients. It ends
-     * together with its connection. */
+    /* A live body may have nothing to append, and then waits for http_resume(). It has no time limit, so it is for trusted clients. With
+     * HTTP/1.1 it ends together with its connection. */
     bool is_live;
     bool marks_end; /* a live body comes in chunks too, so that its client notices if it is cut off */
 };

@@ -188,5 +188,6 @@ struct http_options sql_routes_http_options(struct sql_routes *routes, struct po
                      "/query-stream.",
         .conns_max = CONNS_MAX,
         .head_max = HEAD_MAX,
-        .pool = pool};
+        .pool = pool,
+        .http2 = &http2_protocol};
 }

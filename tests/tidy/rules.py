@@ -45,6 +45,7 @@ SEAMS = [(r"uv\.h|uv/.*", r"base/linux/io_uv\w*\.[ch]"),
          (r"pcre2\.h", r"base/text/regex\.c"),
          (r"base/text/json_tokens\.h", r"base/text/json_(doc|scan)\.c|sql/formats/json\.c"),
          (r"llhttp\.h|http_parser\.h", r"net/http/reader\.c"),
+         (r"nghttp2/.*", r"net/http/http2\.c"),
          (r"protobuf-c/.*", r"proto/protobuf\.h"),
          (r"quorum\.pb-c\.h", r"quorum/message_kinds\.h"),
          (r"file_descriptor\.pb-c\.h", r"schema/protobuf/model\.h"),
@@ -76,6 +77,7 @@ ALLOWED_AT = [(r"base/mem", r"malloc|calloc|realloc|free|aligned_alloc|posix_mem
               (r"net/tls\w*", r"(SSL|TLS|BIO|X509|EVP|ERR|PEM|PKCS\d+|ASN1|OBJ|OPENSSL|X509V3|CRYPTO)_\w+|[id]2[id]_\w+|"
                                      r"(a2i|OSSL|X509at|PBE2?PARAM|PBKDF2PARAM)_\w+"),
               (r"net/http/reader", r"llhttp_\w+|http_(parser_\w+|method_str|should_keep_alive)"),
+              (r"net/http/http2", r"nghttp2_\w+"),
               (r"quorum/\w+", r"raft_\w+")]
 # base/linux/io_uv* may do everything, but for what libuv would do behind our back.
 BANNED_UV = re.compile(r"uv_(fs_\w+|queue_work|read_start|write2?|try_write2?|tcp_\w+|pipe_\w+|udp_\w+|getaddrinfo|"

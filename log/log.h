@@ -66,7 +66,7 @@ struct log_start {
      * must reach the offset `synced`. */
     bool is_metadata;
     int64_t synced;
-    /* The directory may be a deleted topic's, so its records count only if partition.metadata names this topic. */
+    /* The directory may be a deleted topic's, so its offsets count only if partition.metadata names this topic. */
     bool needs_id;
     bool is_replicated; /* what recovery cuts off is no loss, because other brokers have it */
     struct log_dir_last_run past;

@@ -98,7 +98,8 @@ static enum err claim_by_files(struct recovery *r)
     return err ? err : recovery_adopt_files(r);
 }
 
-static enum err check_has_records(const struct recovery *r, bool *has)
+/* True if the directory would give the log records or a start offset: the name of an empty segment is one. */
+static enum err check_has_offsets(const struct recovery *r, bool *has)
 {
     enum err err = E_OK;
 
@@ -107,7 +108,7 @@ static enum err check_has_records(const struct recovery *r, bool *has)
 
         if (listing_has_file(&r->listing, s->base, SEGMENT_LOG))
             err = segment_file_size(s, SEGMENT_LOG, &s->size);
-        *has = s->size > 0;
+        *has = s->size > 0 || s->base > 0;
         segment_free(s);
     }
     return err;
@@ -130,7 +131,7 @@ static enum err check_topic_id(const struct recovery *r, bool has_manifest)
         log->dirty |= DIRTY_ID | DIRTY_NAMES | DIRTY_PARENT;
     if (!err && uuid_eq(found, log->topic_id))
         return E_OK;
-    if (!has_manifest && r->from->needs_id && (err = check_has_records(r, &may_be_other_topic)))
+    if (!has_manifest && r->from->needs_id && (err = check_has_offsets(r, &may_be_other_topic)))
         return err;
     return may_be_other_topic ? E_MALFORMED : log_create_dir(log);
 }

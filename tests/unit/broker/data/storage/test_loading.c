@@ -253,6 +253,19 @@ TEST(loading, a_leftover_without_a_topic_id_is_set_aside)
     node_world_drop(w);
 }
 
+/* A new topic begins at offset 0, even if a deleted topic has left an empty segment with a later offset in its name. */
+TEST(loading, an_empty_leftover_gives_no_start_offset)
+{
+    struct node_world *w = begin(1, 1);
+
+    node_world_stop(w);
+    CHECK_OK(sim_file_put(w->sim, 1, "/data/0/t-0/00000000000000000026.log", "", 0));
+    node_world_start(w);
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    CHECK_EQ(node_offset(w, "t", 0, -1), 0);
+    node_world_drop(w);
+}
+
 static const char *const LEFTOVERS[] = {"/data/0/t-0/partition.metadata", "/data/1/t-0/partition.metadata"};
 
 /* In whichever log directory a deleted topic has left its files, a new topic with the same name doesn't hide them. */

@@ -40,7 +40,7 @@ void sql_clock_save(struct sql_clock *c)
     sql_number_add(&value, c->newest_ms[1]);
     for (int i = 0; i < c->partitions.n; i++)
         sql_number_add(&value, c->partitions.v[i].newest_ms);
-    sql_state_put(c->state, slice_of(c->key, sizeof c->key), bytes_slice(&value));
+    sql_cache_put(c->state->rows, slice_of(c->key, sizeof c->key), bytes_slice(&value));
     bytes_drop(&value);
     c->has_changed = false;
 }

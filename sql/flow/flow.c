@@ -1,4 +1,5 @@
 /* Takes a row through the steps of its plan, and carries out the simple ones: WHERE, PARTITION BY, table functions and SELECT. */
+#include "base/check.h"
 #include "sql/flow/operators.h"
 #include "sql/types/result_size.h"
 #include <sys/param.h>
@@ -17,9 +18,9 @@ void sql_flow_report(struct sql_flow *f, struct slice place, const char *problem
 
 bool sql_flow_goes_on(struct sql_flow *f)
 {
-    if (!f->state.has_failed && f->output->goes_on)
-        f->state.has_failed = !f->output->goes_on(f->output, &f->state.error);
-    return !f->state.has_failed;
+    if (!f->state.rows->has_failed && f->output->goes_on)
+        f->state.rows->has_failed = !f->output->goes_on(f->output, &f->state.rows->error);
+    return !f->state.rows->has_failed;
 }
 
 bool sql_flow_evaluate(struct sql_flow *f, const struct sql_expression *x, const struct sql_value *row,
@@ -92,30 +93,37 @@ void sql_timeline_put(struct sql_flow *f, struct sql_timeline *t, int64_t time, 
     sql_key_begin(&f->key, t->space, t->join);
     sql_number_add(&f->key, time);
     bytes_add(&f->key, rest.p, rest.len);
-    sql_state_put(&f->state, bytes_slice(&f->key), value);
+    sql_cache_put(f->state.rows, bytes_slice(&f->key), value);
     if (value.len)
         t->first_ms = MIN(t->first_ms, time);
 }
 
-void sql_timeline_expire(struct sql_flow *f, struct sql_timeline *t, int64_t before, sql_expire_fn *expire)
+void sql_timeline_expire(struct sql_flow *f, const struct sql_timeline *t, int64_t before,
+                         enum sql_job_kind kind)
 {
     if (t->first_ms >= before)
         return;
-    sql_key_begin(&f->key, t->space, t->join);
-    struct sql_state_scan scan = sql_state_scan_begin(&f->state, bytes_slice(&f->key), SQL_PREFIX_BYTES);
+    struct sql_job *job = sql_work_add(f, kind, t->join, NULL);
+
+    job->number = before;
+    job->side = t->space == SQL_SPACE_RIGHT_TIME ? SQL_RIGHT : SQL_LEFT;
+    sql_key_begin(&job->cursor, t->space, t->join);
+    job->prefix = SQL_PREFIX_BYTES;
+}
+
+bool sql_timeline_take(struct sql_flow *f, struct sql_timeline *t, struct sql_job *job, struct slice *rest,
+                       struct slice *value)
+{
     t->first_ms = INT64_MAX;
-    while (sql_state_scan_next(&scan)) {
-        struct slice rest = scan.key;
-        sql_state_take(&f->state, &rest, SQL_PREFIX_BYTES);
-        int64_t time = sql_state_take_time(&f->state, &rest);
-        if (time >= before) {
-            t->first_ms = time;
-            break;
-        }
-        expire(f, t->join, &scan, rest);
-        sql_state_put(&f->state, scan.key, SLICE_NULL);
-    }
-    sql_state_scan_end(&scan);
+    if (!sql_job_next_row(f, job, value))
+        return false;
+    *rest = bytes_slice(&job->cursor);
+    sql_state_take(&f->state, rest, SQL_PREFIX_BYTES);
+    t->first_ms = sql_state_take_time(&f->state, rest);
+    if (t->first_ms >= job->number)
+        return false;
+    sql_cache_put(f->state.rows, bytes_slice(&job->cursor), SLICE_NULL);
+    return true;
 }
 
 /* ---- the steps after the joins ---- */
@@ -138,8 +146,8 @@ void sql_flow_emit(struct sql_flow *f, const struct sql_change *c)
         }
     }
     result.values = f->result;
-    if (!f->state.has_failed)
-        f->state.has_failed = !f->output->change(f->output, &result, &f->state.error);
+    if (!f->state.rows->has_failed)
+        f->state.rows->has_failed = !f->output->change(f->output, &result, &f->state.rows->error);
 }
 
 static struct sql_value run_table_function(struct sql_flow *f, const struct sql_compiled_call *compiled,
@@ -158,32 +166,40 @@ static struct sql_value run_table_function(struct sql_flow *f, const struct sql_
     return none;
 }
 
-/* Result n has row n of each table function, or NULL if that has fewer. */
-static void emit_table_functions(struct sql_flow *f, struct sql_change c)
+/* Result n has row n of each table function, or NULL if that has fewer. The job's number is n. */
+bool sql_flow_step_table_functions(struct sql_flow *f, struct sql_job *job)
+{
+    const struct sql_planned_calls *calls = &f->steps->table_functions;
+    struct sql_value *row = sql_flow_new_row(f, job->change.values);
+    struct sql_change c = job->change;
+    bool has_row = false;
+
+    for (int i = 0; i < calls->n; i++) {
+        const bool is_in_list = job->number < job->lists[i].items.n;
+        row[calls->v[i].slot] = is_in_list ? job->lists[i].items.v[job->number] : SQL_NULL_VALUE;
+        has_row |= is_in_list;
+    }
+    job->number++;
+    c.values = row;
+    if (has_row)
+        sql_flow_emit(f, &c);
+    return has_row;
+}
+
+static void run_table_functions(struct sql_flow *f, const struct sql_change *c)
 {
     const struct sql_planned_calls *calls = &f->steps->table_functions;
     struct sql_value *lists = arena_alloc(&f->context->scratch, calls->n * sizeof *lists);
-    struct sql_value *row = sql_flow_new_row(f, c.values);
-    int longest = 0;
 
     for (int i = 0; i < calls->n; i++) {
-        lists[i] = run_table_function(f, calls->v[i].compiled, row);
-        longest = MAX(longest, lists[i].items.n);
+        lists[i] = run_table_function(f, calls->v[i].compiled, c->values);
         if (f->context->scratch.used > TABLE_FUNCTION_BYTES_MAX) {
             sql_flow_report(f, calls->v[i].node->place,
                             "the row is left out, because the results of its table functions are too large");
             return;
         }
     }
-    c.values = row;
-    struct arena outer = sql_scratch_enter(f->context);
-    for (int n = 0; n < longest && !f->state.has_failed; n++) {
-        for (int i = 0; i < calls->n; i++)
-            row[calls->v[i].slot] = n < lists[i].items.n ? lists[i].items.v[n] : SQL_NULL_VALUE;
-        sql_flow_emit(f, &c);
-        arena_reset(&f->context->scratch);
-    }
-    sql_scratch_leave(f->context, outer);
+    sql_work_add(f, SQL_JOB_TABLE_FUNCTIONS, 0, c)->lists = lists;
 }
 
 static void emit_to_stream(struct sql_flow *f, struct sql_change c)
@@ -204,7 +220,7 @@ static void emit_to_stream(struct sql_flow *f, struct sql_change c)
     }
     c.has_no_key |= s->drops_key;
     if (s->table_functions.n)
-        emit_table_functions(f, c);
+        run_table_functions(f, &c);
     else
         sql_flow_emit(f, &c);
 }
@@ -222,9 +238,9 @@ static void emit_to_table(struct sql_flow *f, const struct sql_change *c)
     if (f->steps->where || f->steps->purpose == SQL_FOR_TOPIC) {
         if (!sql_flow_check_size(f, f->key.len + SQL_MARK.len))
             return;
-        struct sql_entry *shown = sql_state_get(&f->state, bytes_slice(&f->key));
+        struct sql_entry *shown = sql_cache_get(f->state.rows, bytes_slice(&f->key));
         if (c->is_tombstone == (shown->len > 0))
-            sql_state_set(&f->state, shown, c->is_tombstone ? SLICE_NULL : SQL_MARK);
+            sql_cache_set(f->state.rows, shown, c->is_tombstone ? SLICE_NULL : SQL_MARK);
         else if (c->is_tombstone && f->steps->where)
             return;
     }
@@ -251,11 +267,20 @@ void sql_flow_forward(struct sql_flow *f, int join, const struct sql_change *c)
 
 /* ---- the flow ---- */
 
-static bool check_flow(const struct sql_flow *f, struct sql_error *e)
+bool sql_flow_has_work(const struct sql_flow *f)
 {
-    if (f->state.has_failed)
-        *e = f->state.error;
-    return !f->state.has_failed;
+    return f->work.depth > 0;
+}
+
+bool sql_flow_resume(struct sql_flow *f, struct sql_error *e)
+{
+    sql_work_run(f);
+    return sql_cache_check(f->state.rows, e);
+}
+
+struct slice sql_flow_stored_cause(const struct sql_flow *f)
+{
+    return f->work.stored_cause;
 }
 
 bool sql_flow_push(struct sql_flow *f, const struct sql_arrival *arrival, struct sql_error *e)
@@ -269,6 +294,7 @@ bool sql_flow_push(struct sql_flow *f, const struct sql_arrival *arrival, struct
         .has_no_key = arrival->has_no_key,
     };
 
+    ASSERT(!sql_flow_has_work(f));
     if (source->window.kind != SQL_WINDOW_NONE) {
         c.window_start = pseudo[SQL_WINDOWSTART].integer;
         c.window_end = pseudo[SQL_WINDOWEND].integer;
@@ -287,28 +313,41 @@ bool sql_flow_push(struct sql_flow *f, const struct sql_arrival *arrival, struct
         sql_flow_forward(f, 0, &c);
     else
         sql_join_push(f, &f->steps->joins.v[arrival->input - 1], SQL_RIGHT, &c);
-    return check_flow(f, e);
+    return sql_flow_resume(f, e);
+}
+
+/* Advances the clock of the join with the job's number, and at last that of the grouping. */
+bool sql_flow_step_clocks(struct sql_flow *f, struct sql_job *job)
+{
+    if (job->number >= f->steps->joins.n) {
+        sql_clock_advance(&f->clock);
+        sql_grouping_expire(f);
+        return false;
+    }
+    sql_clock_advance(&f->joins[job->number].clock);
+    sql_join_expire(f, &f->steps->joins.v[job->number++]);
+    return true;
 }
 
 bool sql_flow_flush(struct sql_flow *f, struct sql_error *e)
 {
-    for (int i = 0; i < f->steps->joins.n; i++) {
-        sql_clock_advance(&f->joins[i].clock);
-        sql_join_expire(f, &f->steps->joins.v[i]);
-        sql_clock_save(&f->joins[i].clock);
+    if (!sql_flow_has_work(f)) {
+        sql_work_add(f, SQL_JOB_CLOCKS, 0, NULL);
+        sql_work_run(f);
     }
-    sql_clock_advance(&f->clock);
-    sql_grouping_expire(f);
+    sql_work_save(f);
+    for (int i = 0; i < f->steps->joins.n; i++)
+        sql_clock_save(&f->joins[i].clock);
     sql_clock_save(&f->clock);
     if (f->sequence != f->saved_sequence) {
         sql_key_begin(&f->key, SQL_SPACE_SEQUENCE, 0);
         f->value.len = 0;
         sql_number_add(&f->value, f->sequence);
-        sql_state_put(&f->state, bytes_slice(&f->key), bytes_slice(&f->value));
+        sql_cache_put(f->state.rows, bytes_slice(&f->key), bytes_slice(&f->value));
         f->saved_sequence = f->sequence;
     }
-    sql_state_flush(&f->state);
-    return check_flow(f, e);
+    sql_cache_send(f->state.rows);
+    return sql_cache_check(f->state.rows, e);
 }
 
 void sql_flow_expect_partitions(struct sql_flow *f, int32_t partitions)
@@ -325,8 +364,8 @@ static void report_inner_problem(struct sql_context *c, const struct sql_error *
     output->problem(output, why);
 }
 
-struct sql_flow *sql_flow_new(const struct sql_plan *plan, sqlite3 *db, struct sql_flow_output *output,
-                              struct sql_error *e)
+struct sql_flow *sql_flow_new(const struct sql_plan *plan, struct sql_cache *rows,
+                              struct sql_flow_output *output, struct sql_error *e)
 {
     struct heap *heap = plan->context->heap;
     struct sql_flow *f = heap_alloc(heap, sizeof *f);
@@ -337,7 +376,7 @@ struct sql_flow *sql_flow_new(const struct sql_plan *plan, sqlite3 *db, struct s
     bytes_init(&f->key, heap);
     bytes_init(&f->value, heap);
     f->result = heap_alloc(heap, f->steps->columns.n * sizeof *f->result);
-    sql_state_init(&f->state, f->context, db);
+    f->state = (struct sql_state){f->context, rows};
     sql_key_begin(&f->key, SQL_SPACE_SEQUENCE, 0);
     struct slice sequence = sql_state_copy(&f->state, bytes_slice(&f->key));
     if (sequence.len)
@@ -345,7 +384,8 @@ struct sql_flow *sql_flow_new(const struct sql_plan *plan, sqlite3 *db, struct s
     for (int i = 0; i < f->steps->joins.n; i++)
         sql_join_init(f, &f->steps->joins.v[i]);
     sql_grouping_init(f);
-    if (check_flow(f, e))
+    sql_work_load(f);
+    if (sql_cache_check(rows, e))
         return f;
     sql_flow_drop(f);
     return NULL;
@@ -359,7 +399,7 @@ void sql_flow_drop(struct sql_flow *f)
     sql_grouping_drop(f);
     for (int i = 0; i < f->steps->joins.n; i++)
         sql_clock_drop(&f->joins[i].clock);
-    sql_state_drop(&f->state);
+    sql_work_drop(f);
     bytes_drop(&f->key);
     bytes_drop(&f->value);
     heap_free(f->context->heap, f->result);

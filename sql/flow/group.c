@@ -2,7 +2,6 @@
  *
  * A stored group has a byte that says whether the result has its row, its newest timestamp, and for each aggregate the length of its state
  * and that state. */
-#include "base/containers/list.h"
 #include "sql/flow/operators.h"
 #include <sys/param.h>
 
@@ -92,11 +91,10 @@ static bool emit_group(struct sql_flow *f, struct slice key, struct slice stored
     return !c.is_tombstone;
 }
 
-static void emit_entry(struct sql_state *s, struct sql_entry *entry)
+static void emit_entry(void *flow, struct sql_entry *entry)
 {
     entry->value[0] =
-        emit_group(container_of(s, struct sql_flow, state), slice_of(entry->key, entry->key_len),
-                   slice_of(entry->value, entry->len), false);
+        emit_group(flow, slice_of(entry->key, entry->key_len), slice_of(entry->value, entry->len), false);
 }
 
 static void announce(struct sql_flow *f, struct sql_entry *entry)
@@ -104,9 +102,9 @@ static void announce(struct sql_flow *f, struct sql_entry *entry)
     if (is_final(f))
         return;
     if (f->output->wants_every_change)
-        emit_entry(&f->state, entry);
+        emit_entry(f, entry);
     else
-        sql_state_defer(&f->state, entry);
+        sql_cache_defer(f->state.rows, entry);
 }
 
 /* History must give the versions that a live query would have written, because a stream may be joined with them. All groups are emitted
@@ -115,8 +113,9 @@ static void limit_combining(struct sql_flow *f, int64_t timestamp)
 {
     f->pending_from_ms = MIN(f->pending_from_ms, timestamp);
     f->pending_to_ms = MAX(f->pending_to_ms, timestamp);
-    if (f->state.pending.n == 0 || (uint64_t)f->pending_to_ms - (uint64_t)f->pending_from_ms >= COMBINED_MS) {
-        sql_state_release(&f->state);
+    if (f->state.rows->pending.n == 0 ||
+        (uint64_t)f->pending_to_ms - (uint64_t)f->pending_from_ms >= COMBINED_MS) {
+        sql_cache_release(f->state.rows);
         f->pending_from_ms = f->pending_to_ms = timestamp;
     }
 }
@@ -195,14 +194,14 @@ static bool update_group(struct sql_flow *f, struct sql_entry *entry, struct upd
 {
     if (!compute(f, slice_of(entry->value, entry->len), u))
         return false;
-    sql_state_set(&f->state, entry, bytes_slice(&f->value));
+    sql_cache_set(f->state.rows, entry, bytes_slice(&f->value));
     return true;
 }
 
 /* Adds the evaluated row to the group of f->key. */
 static bool add_row(struct sql_flow *f, int64_t timestamp)
 {
-    struct sql_entry *entry = sql_state_get(&f->state, bytes_slice(&f->key));
+    struct sql_entry *entry = sql_cache_get(f->state.rows, bytes_slice(&f->key));
     struct update u = {.kind = ADD, .timestamp = timestamp, .arguments = f->arguments};
 
     if (!update_group(f, entry, &u))
@@ -290,7 +289,7 @@ static void replace_row(struct sql_flow *f, const struct sql_change *c)
         struct slice terms = sql_state_take(&f->state, &old, sql_state_take_number(&f->state, &old));
         struct update add = {.kind = ADD, .timestamp = c->timestamp, .arguments = f->arguments};
         begin_group_key(f, terms);
-        struct sql_entry *entry = sql_state_get(&f->state, bytes_slice(&f->key));
+        struct sql_entry *entry = sql_cache_get(f->state.rows, bytes_slice(&f->key));
         if (!retract_row(f, entry, old, c->timestamp))
             return; /* the old row still counts */
         stays = added.len && slice_eq(terms, bytes_slice(&f->terms));
@@ -307,7 +306,7 @@ static void replace_row(struct sql_flow *f, const struct sql_change *c)
         bytes_add(&f->value, f->refusals.p, f->refusals.len);
     }
     if (was_counted || is_counted)
-        sql_state_put(&f->state, key, bytes_slice(&f->value));
+        sql_cache_put(f->state.rows, key, bytes_slice(&f->value));
 }
 
 /* ---- windows ---- */
@@ -344,17 +343,18 @@ static int find_sessions(struct sql_flow *f, int64_t timestamp, struct session f
     int n = 0;
 
     begin_group_key(f, bytes_slice(&f->terms));
+    size_t prefix = f->key.len;
+    struct slice stored;
+
     sql_number_add(&f->key, MAX(timestamp - gap, 0));
-    struct sql_state_scan scan =
-        sql_state_scan_begin(&f->state, bytes_slice(&f->key), f->key.len - SQL_NUMBER_BYTES);
-    while (n < NEIGHBOURS_MAX && sql_state_scan_next(&scan)) {
-        struct sql_change c = read_key(f, scan.key);
+    while (n < NEIGHBOURS_MAX &&
+           sql_cache_next(f->state.rows, &f->key, prefix, &f->context->scratch, &stored)) {
+        struct slice key = arena_copy(&f->context->scratch, bytes_slice(&f->key));
+        struct sql_change c = read_key(f, key);
         if (c.window_start > timestamp + gap)
             break;
-        found[n++] = (struct session){c.window_start, c.window_end, arena_copy(&scan.outer, scan.key),
-                                      arena_copy(&scan.outer, scan.value)};
+        found[n++] = (struct session){c.window_start, c.window_end, key, stored};
     }
-    sql_state_scan_end(&scan);
     return n;
 }
 
@@ -384,27 +384,32 @@ static void add_to_session(struct sql_flow *f, int64_t timestamp, int64_t stream
     /* As in Kafka Streams, the old sessions get tombstones even if the bounds stay, unless all rows have one timestamp. */
     for (int i = 0; i < n && start < end; i++) {
         emit_group(f, old[i].key, old[i].stored, true);
-        sql_state_put(&f->state, old[i].key, SLICE_NULL);
+        sql_cache_put(f->state.rows, old[i].key, SLICE_NULL);
         sql_timeline_put(f, &f->windows, old[i].end, old[i].key, SLICE_NULL);
         f->value.p[0] = false;
     }
     if (!is_final(f))
         f->value.p[0] = emit_group(f, key, bytes_slice(&f->value), false);
-    sql_state_put(&f->state, key, bytes_slice(&f->value));
+    sql_cache_put(f->state.rows, key, bytes_slice(&f->value));
     sql_timeline_put(f, &f->windows, end, key, SQL_MARK);
 }
 
-static void close_window(struct sql_flow *f, int join, const struct sql_state_scan *row, struct slice terms)
+/* The timeline has the groups themselves, or the keys of sessions. */
+bool sql_grouping_step_windows(struct sql_flow *f, struct sql_job *job)
 {
-    if (is_final(f))
-        emit_group(f, row->key, row->value, false);
-}
+    struct slice rest, stored;
 
-static void close_session(struct sql_flow *f, int join, const struct sql_state_scan *row, struct slice key)
-{
+    if (!sql_timeline_take(f, &f->windows, job, &rest, &stored))
+        return false;
+    struct slice key = bytes_slice(&job->cursor);
+    if (f->steps->window.kind == SQL_WINDOW_SESSION) {
+        key = rest;
+        stored = sql_state_copy(&f->state, key);
+        sql_cache_put(f->state.rows, key, SLICE_NULL);
+    }
     if (is_final(f))
-        emit_group(f, key, sql_state_copy(&f->state, key), false);
-    sql_state_put(&f->state, key, SLICE_NULL);
+        emit_group(f, key, stored, false);
+    return true;
 }
 
 void sql_grouping_expire(struct sql_flow *f)
@@ -412,10 +417,8 @@ void sql_grouping_expire(struct sql_flow *f)
     const struct sql_window *w = &f->steps->window;
     int64_t limit = f->clock.closed_ms - w->grace_ms - w->size_ms;
 
-    if (w->kind == SQL_WINDOW_SESSION)
-        sql_timeline_expire(f, &f->windows, limit, close_session);
-    else if (w->kind != SQL_WINDOW_NONE)
-        sql_timeline_expire(f, &f->windows, limit + 1, close_window);
+    if (w->kind != SQL_WINDOW_NONE)
+        sql_timeline_expire(f, &f->windows, limit + (w->kind != SQL_WINDOW_SESSION), SQL_JOB_CLOSE_WINDOWS);
 }
 
 /* ---- the operator ---- */
@@ -457,7 +460,8 @@ void sql_grouping_init(struct sql_flow *f)
     arena_init(&f->group_scratch, heap, SIZE_MAX);
     f->group_row = heap_alloc(heap, (n_slots + s->n_arguments) * sizeof *f->group_row);
     f->arguments = f->group_row + n_slots;
-    f->state.before_write = emit_entry;
+    f->state.rows->finish = emit_entry;
+    f->state.rows->user = f;
     f->windows.space = s->window.kind == SQL_WINDOW_SESSION ? SQL_SPACE_SESSION_END : SQL_SPACE_GROUP;
     if (s->window.kind != SQL_WINDOW_NONE)
         sql_clock_load(&f->clock, &f->state, SQL_SPACE_GROUP_CLOCK, 0);

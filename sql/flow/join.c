@@ -92,10 +92,10 @@ static bool count_match(struct sql_flow *f, const struct sql_join_side *partner)
 /* Returns whether the table had a row with this key. */
 static bool update_table(struct sql_flow *f, const struct sql_join *j, int side, struct sql_change *c)
 {
-    struct sql_entry *entry = sql_state_get(&f->state, begin_key(f, j, ROWS[side], c));
+    struct sql_entry *entry = sql_cache_get(f->state.rows, begin_key(f, j, ROWS[side], c));
     bool existed = entry->len > 0;
 
-    sql_state_set(&f->state, entry, pack_row(f, j, side, c));
+    sql_cache_set(f->state.rows, entry, pack_row(f, j, side, c));
     return existed;
 }
 
@@ -109,7 +109,7 @@ static void join_stream_table(struct sql_flow *f, const struct sql_join *j, int 
 {
     if (side == SQL_RIGHT) {
         struct slice key = begin_key(f, j, SQL_SPACE_RIGHT, &c);
-        sql_state_put(&f->state, key, pack_row(f, j, side, &c));
+        sql_cache_put(f->state.rows, key, pack_row(f, j, side, &c));
     } else if (!c.is_tombstone) {
         struct slice partner = look_up(f, j, SQL_RIGHT, &c);
         if (partner.len)
@@ -139,7 +139,7 @@ static void put_reference(struct sql_flow *f, const struct sql_join *j, const st
         return;
     begin_key(f, j, SQL_SPACE_REFERENCE, c);
     bytes_add(&f->key, row_key.p, row_key.len);
-    sql_state_put(&f->state, bytes_slice(&f->key), value);
+    sql_cache_put(f->state.rows, bytes_slice(&f->key), value);
 }
 
 /* Returns whether the table had a row with this key. A tombstone gets the values of that row. */
@@ -151,7 +151,7 @@ static bool update_indexed_table(struct sql_flow *f, const struct sql_join *j, i
     struct slice key = arena_copy(&f->context->scratch, bytes_slice(&f->key));
     struct slice stored = sql_state_copy(&f->state, key);
 
-    sql_state_put(&f->state, key, pack_row(f, j, side, c));
+    sql_cache_put(f->state.rows, key, pack_row(f, j, side, c));
     if (stored.len) {
         struct sql_change old = unpack_row(f, j, side, stored, NULL);
         put_reference(f, j, &old, key, SLICE_NULL);
@@ -162,25 +162,35 @@ static bool update_indexed_table(struct sql_flow *f, const struct sql_join *j, i
     return stored.len > 0;
 }
 
-/* Joins a change with each row that the other side's index has for it. Returns whether there is one. */
-static bool emit_indexed_matches(struct sql_flow *f, const struct sql_join *j, int side,
-                                 const struct sql_change *c)
+/* Joins a change with each row that the other side's index has for it. */
+static void match_by_index(struct sql_flow *f, const struct sql_join *j, int side, const struct sql_change *c)
 {
-    struct slice prefix = begin_key(f, j, SQL_SPACE_REFERENCE, c);
-    struct sql_state_scan scan = sql_state_scan_begin(&f->state, prefix, prefix.len);
-    bool is_matched = false;
+    struct sql_job *job = sql_work_add(f, SQL_JOB_MATCH_INDEX, j->number, c);
 
-    while (sql_state_scan_next(&scan)) {
-        is_matched = true;
-        if (j->method == SQL_STREAM_TABLE && !count_match(f, &j->sides[!side]))
-            break;
-        sql_state_take(&f->state, &scan.key, scan.prefix);
-        struct sql_change joined = combine(f, j, side, c, sql_state_copy(&f->state, scan.key));
-        joined.timestamp = c->timestamp;
-        forward(f, j, joined);
+    job->side = side;
+    job->prefix = begin_key(f, j, SQL_SPACE_REFERENCE, c).len;
+    bytes_add(&job->cursor, f->key.p, f->key.len);
+}
+
+bool sql_join_step_index(struct sql_flow *f, struct sql_job *job)
+{
+    const struct sql_join *j = &f->steps->joins.v[job->join];
+    const bool is_stream = j->method == SQL_STREAM_TABLE;
+    struct slice mark;
+
+    if (!sql_job_next_row(f, job, &mark)) {
+        if (is_stream && !job->is_matched && j->sides[job->side].is_outer)
+            forward(f, j, job->change);
+        return false;
     }
-    sql_state_scan_end(&scan);
-    return is_matched;
+    job->is_matched = true;
+    if (is_stream && !count_match(f, &j->sides[!job->side]))
+        return false;
+    struct slice key = slice_of(job->cursor.p + job->prefix, job->cursor.len - job->prefix);
+    struct sql_change joined = combine(f, j, job->side, &job->change, sql_state_copy(&f->state, key));
+    joined.timestamp = job->change.timestamp;
+    forward(f, j, joined);
+    return true;
 }
 
 static void join_stream_indexed_table(struct sql_flow *f, const struct sql_join *j, int side,
@@ -188,8 +198,8 @@ static void join_stream_indexed_table(struct sql_flow *f, const struct sql_join 
 {
     if (side == SQL_RIGHT)
         update_indexed_table(f, j, side, &c);
-    else if (!c.is_tombstone && !emit_indexed_matches(f, j, side, &c) && j->sides[side].is_outer)
-        forward(f, j, c);
+    else if (!c.is_tombstone)
+        match_by_index(f, j, side, &c);
 }
 
 static void change_referring_row(struct sql_flow *f, const struct sql_join *j, struct sql_change c)
@@ -208,7 +218,7 @@ static void change_referring_row(struct sql_flow *f, const struct sql_join *j, s
 static void change_referred_row(struct sql_flow *f, const struct sql_join *j, struct sql_change c)
 {
     update_table(f, j, SQL_RIGHT, &c);
-    emit_indexed_matches(f, j, SQL_RIGHT, &c);
+    match_by_index(f, j, SQL_RIGHT, &c);
 }
 
 /* ---- two streams ---- */
@@ -224,61 +234,54 @@ static int64_t kept_from(const struct sql_flow *f, const struct sql_join *j, int
            (before > 0 && after > 0);
 }
 
-static void emit_unmatched(struct sql_flow *f, int join, const struct sql_state_scan *row, struct slice key)
+bool sql_join_step_unmatched(struct sql_flow *f, struct sql_job *job)
 {
-    const struct sql_join *j = &f->steps->joins.v[join];
-    int side = key.len && key.p[0] == SQL_SPACE_LEFT ? SQL_LEFT : SQL_RIGHT;
-    int64_t fan_out = f->fan_out;
+    const struct sql_join *j = &f->steps->joins.v[job->join];
+    struct slice key, mark;
 
+    if (!sql_timeline_take(f, &f->joins[job->join].unmatched, job, &key, &mark)) {
+        f->fan_out = job->fan_out;
+        return false;
+    }
+    int side = key.len && key.p[0] == SQL_SPACE_LEFT ? SQL_LEFT : SQL_RIGHT;
     f->fan_out = 0; /* this is another row */
     forward(f, j, unpack_row(f, j, side, sql_state_copy(&f->state, key), NULL));
-    f->fan_out = fan_out;
+    return true;
 }
 
-static void delete_row(struct sql_flow *f, int join, const struct sql_state_scan *row, struct slice key)
+bool sql_join_step_old_rows(struct sql_flow *f, struct sql_job *job)
 {
-    sql_state_put(&f->state, key, SLICE_NULL);
+    struct slice key, mark;
+
+    if (!sql_timeline_take(f, &f->joins[job->join].rows[job->side], job, &key, &mark))
+        return false;
+    sql_cache_put(f->state.rows, key, SLICE_NULL);
+    return true;
 }
 
 void sql_join_expire(struct sql_flow *f, const struct sql_join *j)
 {
-    struct sql_join_times *t = &f->joins[j->number];
+    const struct sql_join_times *t = &f->joins[j->number];
 
     if (j->method != SQL_STREAM_STREAM)
         return;
-    sql_timeline_expire(f, &t->unmatched, t->clock.closed_ms - j->grace_ms, emit_unmatched);
     for (int side = 0; side < SQL_SIDES; side++)
-        sql_timeline_expire(f, &t->rows[side], kept_from(f, j, side), delete_row);
+        sql_timeline_expire(f, &t->rows[side], kept_from(f, j, side), SQL_JOB_EXPIRE_ROWS);
+    /* This job runs first, while its rows still exist. */
+    sql_timeline_expire(f, &t->unmatched, t->clock.closed_ms - j->grace_ms, SQL_JOB_EXPIRE_UNMATCHED);
 }
 
-/* Returns whether the row has a partner. */
-static bool emit_matches(struct sql_flow *f, const struct sql_join *j, int side, const struct sql_change *c)
+static struct slice make_row_key(struct sql_flow *f, const struct sql_join *j, int side,
+                                 const struct sql_change *c, int64_t sequence)
 {
-    const struct sql_join_side *other = &j->sides[!side];
-    size_t prefix = begin_key(f, j, ROWS[!side], c).len;
-    bool is_matched = false;
-
-    sql_number_add(&f->key, MAX(c->timestamp - other->reach_ms, 0));
-    struct sql_state_scan scan = sql_state_scan_begin(&f->state, bytes_slice(&f->key), prefix);
-    while (sql_state_scan_next(&scan)) {
-        struct slice value = scan.value;
-        int64_t timestamp = sql_state_take_time(&f->state, &value);
-        if (timestamp > c->timestamp + j->sides[side].reach_ms)
-            break;
-        is_matched = true;
-        if (!count_match(f, other))
-            break;
-        if (other->is_outer && j->awaits_partner)
-            sql_timeline_put(f, &f->joins[j->number].unmatched, timestamp + other->reach_ms, scan.key,
-                             SLICE_NULL);
-        forward(f, j, combine(f, j, side, c, scan.value));
-    }
-    sql_state_scan_end(&scan);
-    return is_matched;
+    begin_key(f, j, ROWS[side], c);
+    sql_number_add(&f->key, c->timestamp);
+    sql_number_add(&f->key, sequence);
+    return arena_copy(&f->context->scratch, bytes_slice(&f->key));
 }
 
-/* Stores the row for later partners, and returns its key. Null: it isn't stored. */
-static struct slice keep_row(struct sql_flow *f, const struct sql_join *j, int side, struct sql_change c)
+/* Stores the row for later partners, and returns its sequence number. 0: it isn't stored. */
+static int64_t keep_row(struct sql_flow *f, const struct sql_join *j, int side, struct sql_change c)
 {
     const bool is_expired = c.timestamp < kept_from(f, j, side);
     const bool may_lack_partners = MAX(c.timestamp - j->sides[!side].reach_ms, 0) < kept_from(f, j, !side);
@@ -286,36 +289,83 @@ static struct slice keep_row(struct sql_flow *f, const struct sql_join *j, int s
     if (is_expired || may_lack_partners)
         f->output->late(f->output);
     if (is_expired)
-        return SLICE_NULL;
-    begin_key(f, j, ROWS[side], &c);
-    sql_number_add(&f->key, c.timestamp);
-    sql_number_add(&f->key, ++f->sequence);
-    struct slice key = arena_copy(&f->context->scratch, bytes_slice(&f->key));
+        return 0;
+    struct slice key = make_row_key(f, j, side, &c, ++f->sequence);
     struct slice stored = pack_row(f, j, side, &c);
     if (!stored.len)
-        return SLICE_NULL;
-    sql_state_put(&f->state, key, stored);
+        return 0;
+    sql_cache_put(f->state.rows, key, stored);
     sql_timeline_put(f, &f->joins[j->number].rows[side], c.timestamp, key, SQL_MARK);
-    return key;
+    return f->sequence;
+}
+
+/* `sequence` is that of keep_row(). */
+static void handle_unmatched(struct sql_flow *f, const struct sql_join *j, int side,
+                             const struct sql_change *c, int64_t sequence)
+{
+    struct sql_join_times *t = &f->joins[j->number];
+    int64_t last_partner = c->timestamp + j->sides[side].reach_ms;
+
+    if (!j->sides[side].is_outer)
+        return;
+    /* As in Kafka Streams, a row that comes after the end of its window gets no grace period. */
+    if (sequence && j->awaits_partner && last_partner >= t->clock.closed_ms)
+        sql_timeline_put(f, &t->unmatched, last_partner, make_row_key(f, j, side, c, sequence), SQL_MARK);
+    else
+        forward(f, j, *c);
+}
+
+/* Joins the row with its next partner. The job's number is the result of keep_row(). */
+bool sql_join_step_stream(struct sql_flow *f, struct sql_job *job)
+{
+    const struct sql_join *j = &f->steps->joins.v[job->join];
+    const struct sql_join_side *other = &j->sides[!job->side];
+    const struct sql_change *c = &job->change;
+    struct slice partner;
+    int64_t timestamp = INT64_MAX;
+
+    if (sql_job_next_row(f, job, &partner))
+        timestamp = sql_state_take_time(&f->state, &(struct slice){partner.p, partner.len});
+    if (timestamp > c->timestamp + j->sides[job->side].reach_ms) {
+        if (!job->is_matched)
+            handle_unmatched(f, j, job->side, c, job->number);
+        return false;
+    }
+    job->is_matched = true;
+    if (!count_match(f, other))
+        return false;
+    if (other->is_outer && j->awaits_partner)
+        sql_timeline_put(f, &f->joins[j->number].unmatched, timestamp + other->reach_ms,
+                         bytes_slice(&job->cursor), SLICE_NULL);
+    forward(f, j, combine(f, j, job->side, c, partner));
+    return true;
+}
+
+bool sql_join_step_keep(struct sql_flow *f, struct sql_job *job)
+{
+    const struct sql_join *j = &f->steps->joins.v[job->join];
+    const struct sql_change *c = &job->change;
+
+    if (!has_key(j, c)) {
+        handle_unmatched(f, j, job->side, c, 0);
+        return false;
+    }
+    struct sql_job *match = sql_work_add(f, SQL_JOB_MATCH_STREAM, j->number, c);
+    match->side = job->side;
+    match->number = keep_row(f, j, job->side, *c);
+    match->prefix = begin_key(f, j, ROWS[!job->side], c).len;
+    bytes_add(&match->cursor, f->key.p, f->key.len);
+    sql_number_add(&match->cursor, MAX(c->timestamp - j->sides[!job->side].reach_ms, 0));
+    return false;
 }
 
 static void join_streams(struct sql_flow *f, const struct sql_join *j, int side, struct sql_change c)
 {
-    struct sql_join_times *t = &f->joins[j->number];
-
     if (c.is_tombstone || !sql_flow_check_time(f, c.timestamp))
         return;
-    sql_clock_observe(&t->clock, f->partition, side, c.timestamp);
-    sql_join_expire(f, j);
-    struct slice key = has_key(j, &c) ? keep_row(f, j, side, c) : SLICE_NULL;
-    if ((has_key(j, &c) && emit_matches(f, j, side, &c)) || !j->sides[side].is_outer)
-        return;
-    /* As in Kafka Streams, a row that comes after the end of its window gets no grace period. */
-    int64_t last_partner = c.timestamp + j->sides[side].reach_ms;
-    if (key.len && j->awaits_partner && last_partner >= t->clock.closed_ms)
-        sql_timeline_put(f, &t->unmatched, last_partner, key, SQL_MARK);
-    else
-        forward(f, j, c);
+    sql_clock_observe(&f->joins[j->number].clock, f->partition, side, c.timestamp);
+    sql_work_add(f, SQL_JOB_KEEP_ROW, j->number, &c)->side = side;
+    sql_join_expire(f, j); /* these jobs run first */
 }
 
 /* ---- the operator ---- */

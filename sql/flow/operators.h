@@ -1,11 +1,14 @@
 /* What the operators of a flow share. Each passes a `struct sql_change` with a whole row to the next one.
  *
  * Always: a tombstone's row has its key. No change has the row that it replaces: an operator that needs that has stored its part of it.
- *         So what is taken back is what was added, even if an expression would now give another value. */
+ *         So what is taken back is what was added, even if an expression would now give another value.
+ *         A loop whose length depends on the data is a job (work.h). So passing a change on is the last thing that an operator does with it:
+ *         the next operator may only have added a job. */
 #pragma once
 #include "sql/flow/clock.h"
 #include "sql/flow/flow.h"
 #include "sql/flow/steps.h"
+#include "sql/flow/work.h"
 
 /* A space whose keys begin with a time. */
 struct sql_timeline {
@@ -24,8 +27,9 @@ struct sql_flow {
     const struct sql_steps *steps;
     struct sql_context *context;
     struct sql_flow_output *output;
-    struct sql_state state; /* its error is the flow's */
-    int32_t partition;      /* of the last arrival */
+    struct sql_state state;
+    struct sql_work work;
+    int32_t partition; /* of the last arrival */
     int64_t sequence, saved_sequence;
     int64_t fan_out; /* the matches and changes of windows that the current row has caused */
 
@@ -63,17 +67,24 @@ bool sql_flow_holds(struct sql_flow *f, const struct sql_expression *condition, 
 
 void sql_timeline_put(struct sql_flow *f, struct sql_timeline *t, int64_t time, struct slice rest,
                       struct slice value);
-/* Deletes the rows before a time, after `expire` has seen each. `rest` is the part of the key after the time. */
-typedef void sql_expire_fn(struct sql_flow *f, int join, const struct sql_state_scan *row, struct slice rest);
-void sql_timeline_expire(struct sql_flow *f, struct sql_timeline *t, int64_t before, sql_expire_fn *expire);
+/* Adds a job of that kind, if the timeline may have rows before that time. */
+void sql_timeline_expire(struct sql_flow *f, const struct sql_timeline *t, int64_t before,
+                         enum sql_job_kind kind);
+/* For a step of that job: deletes the next such row, whose key is then the job's cursor. `rest` is the part of the key after the time. */
+bool sql_timeline_take(struct sql_flow *f, struct sql_timeline *t, struct sql_job *job, struct slice *rest,
+                       struct slice *value);
+sql_step_fn sql_flow_step_clocks, sql_flow_step_table_functions;
 
 /* join.c */
 void sql_join_init(struct sql_flow *f, const struct sql_join *j);
 void sql_join_push(struct sql_flow *f, const struct sql_join *j, int side, const struct sql_change *c);
 void sql_join_expire(struct sql_flow *f, const struct sql_join *j);
+sql_step_fn sql_join_step_index, sql_join_step_keep, sql_join_step_stream, sql_join_step_unmatched,
+    sql_join_step_old_rows;
 
 /* group.c */
 void sql_grouping_init(struct sql_flow *f);
 void sql_grouping_drop(struct sql_flow *f);
 void sql_grouping_push(struct sql_flow *f, const struct sql_change *c);
 void sql_grouping_expire(struct sql_flow *f);
+sql_step_fn sql_grouping_step_windows;

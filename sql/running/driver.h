@@ -14,26 +14,30 @@ enum sql_problem {
 };
 
 struct sql_driver {
-    /* The caller sets `output.change` and the next three fields, and zeroes the others. */
+    /* The caller sets `output.change` and the next four fields, and zeroes the others. */
     struct sql_flow_output output;
     void (*problem)(struct sql_driver *d, enum sql_problem problem, const char *reason);
     const struct sql_runner *runner;
     const struct sql_plan *plan;
+    bool works_in_parts; /* a step or a flush may leave the flow with unfinished work (flow.h) */
 
     struct sql_merge *merge;
     struct sql_flow *flow;
-    const struct sql_merged *current; /* the record that is in the flow; NULL: none */
+    const struct sql_merged
+        *current; /* the record that is in the flow, or has caused its unfinished work; NULL: none */
+    struct sql_merged
+        stored_cause; /* `current`, if an earlier run has read that record. It has no key, value or row */
     struct sql_counts counts;
-    int64_t refresh_due_ms;
+    int64_t refresh_due_ms, pause_due_ms;
     int64_t finish_due_ms; /* 0: it has seen no interruption */
-    bool needs_flush;      /* a record has come since the last sql_driver_flush() */
+    bool needs_flush;      /* the flow has worked since the last sql_driver_flush() */
     bool flow_has_failed;  /* then even a retriable error is final */
 };
 
-bool sql_driver_open(struct sql_driver *d, sqlite3 *db, const struct sql_positions *starts,
+bool sql_driver_open(struct sql_driver *d, struct sql_cache *rows, const struct sql_positions *starts,
                      const struct properties *settings, struct sql_error *e);
 void sql_driver_close(struct sql_driver *d); /* a closed one is fine */
-/* Processes rows for a short time. The result is that of the last sql_merge_next(). */
+/* Processes rows for a short time, or else continues unfinished work. The result is that of the last sql_merge_next(), or RECORD. */
 enum sql_read sql_driver_step(struct sql_driver *d, struct sql_error *e);
 bool sql_driver_flush(struct sql_driver *d, struct sql_error *e);
 /* Counts it, and calls `problem`. */

@@ -13,6 +13,7 @@ struct push {
     struct arena arena;
     struct sql_context context;
     sqlite3 *db;
+    struct sql_cache rows;
     int64_t limit;
     bool is_live; /* it has caught up once */
     int64_t flush_due_ms, notice_due_ms;
@@ -144,7 +145,9 @@ static bool open_push(struct push *p, const struct properties *settings, struct 
                      ";" SQL_STATE_SCHEMA "; BEGIN",
                      NULL, NULL, NULL))
         return sql_fail(e, "can't keep the state in a temporary file: %s", sqlite3_errmsg(p->db));
-    return sql_driver_open(&p->driver, p->db, starts, settings, e);
+    sql_cache_open(&p->rows, p->db, p->context.seed);
+    sql_cache_load(&p->rows); /* the flow reports an error */
+    return sql_driver_open(&p->driver, &p->rows, starts, settings, e);
 }
 
 bool sql_push_run(const struct sql_runner *r, const struct sql_select *select, struct sql_resolver *resolver,
@@ -172,6 +175,7 @@ bool sql_push_run(const struct sql_runner *r, const struct sql_select *select, s
         give_notices(&p);
     }
     sql_driver_close(&p.driver);
+    sql_cache_close(&p.rows);
     sqlite3_close_v2(p.db);
     sql_context_drop(&p.context);
     arena_drop(&p.arena);

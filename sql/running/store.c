@@ -2,16 +2,15 @@
  *
  *   key           value
  *   #owner        when the process started, as 15 digits of milliseconds; a blank; 16 random hex digits
- *   #checkpoint   the version; a blank; the sum of hash_row() over all rows, as 16 hex digits
+ *   #checkpoint   the version; a blank; the checksum of all rows (cache.c), as 16 hex digits
  *   a row's key   its value. Null: the row was deleted
  *
- * The file has the table `state`, and the table `checkpoint` with the offset of the last checkpoint that it contains. */
+ * The file has the table `state`, and the table `checkpoint` with the offset of its checkpoint. */
 #include "sql/running/store.h"
 #include "base/check.h"
-#include "base/compression/codec.h"
+#include "base/containers/list.h"
 #include "base/text/text.h"
 #include "sql/common/state_dir.h"
-#include "sql/flow/flow.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
@@ -28,6 +27,14 @@
 #define OLD_FIRST_KEY "#definition"
 
 enum { WAIT_MS = 100, LOCK_TIMEOUT_MS = 3000 };
+
+/* Writing a row takes 2 to 10 µs, and what the file lacks must be read from the topic at the next start. */
+enum {
+    FILE_INTERVAL_MS = 30 * 1000,
+    FILE_ROWS_PER_MS = 10, /* the interval grows with the unwritten rows: by 100 s for a million */
+    UNWRITTEN_ROWS_MAX = 2 * 1000 * 1000, /* the cache may have to write all of them during a transaction */
+    CLOSING_ROWS_MAX = 100 * 1000,        /* more would delay a stop */
+};
 
 struct checkpoint {
     char text[32];
@@ -156,158 +163,113 @@ static bool execute(struct sql_store *s, const char *sql, struct sql_error *e)
     return sqlite3_exec(s->db, sql, NULL, NULL, NULL) == SQLITE_OK || fail_file(s, e);
 }
 
-static bool prepare(struct sql_store *s, const char *sql, sqlite3_stmt **out, struct sql_error *e)
-{
-    return sqlite3_prepare_v2(s->db, sql, -1, out, NULL) == SQLITE_OK || fail_file(s, e);
-}
-
-/* Fails if the statement's last step has failed. */
-static bool finalize(struct sql_store *s, sqlite3_stmt *statement, struct sql_error *e)
-{
-    return sqlite3_finalize(statement) == SQLITE_OK || fail_file(s, e);
-}
-
-static void bind_bytes(sqlite3_stmt *statement, int index, struct slice bytes)
-{
-    sqlite3_bind_blob64(statement, index, bytes.p ? (void *)bytes.p : "", bytes.len, SQLITE_STATIC);
-}
-
-static struct slice get_bytes(sqlite3_value *value)
-{
-    const void *p = sqlite3_value_blob(value);
-
-    return slice_of(p ? p : "", sqlite3_value_bytes(value));
-}
-
-static struct slice get_column(sqlite3_stmt *statement, int index)
-{
-    return get_bytes(sqlite3_column_value(statement, index));
-}
-
-/* The shift keeps the sum from staying the same if two rows swap their values. NULL as the value means that there is no row. */
-static uint64_t hash_row(sqlite3_value *key, sqlite3_value *value)
-{
-    uint64_t hash = 0;
-
-    for (int i = 0; i < 2 && sqlite3_value_type(value) != SQLITE_NULL; i++) {
-        hash = (hash ^ xxh3_64(get_bytes(i == 0 ? key : value))) * 0x9e3779b97f4a7c15u;
-        hash ^= hash >> 32;
-    }
-    return hash;
-}
-
-/* add_to_checksum(key, value) */
-static void add_to_checksum(sqlite3_context *context, int n, sqlite3_value **arguments)
-{
-    struct sql_store *s = sqlite3_user_data(context);
-
-    s->checksum += hash_row(arguments[0], arguments[1]);
-}
-
-/* send_change(key, old value, new value). A flow caches its rows, so it seldom writes one twice in a transaction. */
-static void send_change(sqlite3_context *context, int n, sqlite3_value **arguments)
-{
-    struct sql_store *s = sqlite3_user_data(context);
-    const bool is_deleted = sqlite3_value_type(arguments[2]) == SQLITE_NULL;
-
-    s->checksum += hash_row(arguments[0], arguments[2]) - hash_row(arguments[0], arguments[1]);
-    s->has_changes = true;
-    s->has_failed =
-        s->has_failed || !send_record(s, get_bytes(arguments[0]),
-                                      is_deleted ? SLICE_NULL : get_bytes(arguments[2]), &s->failure);
-}
-
-static const char track_changes[] =
-    "PRAGMA recursive_triggers = ON;" /* so that REPLACE counts as a deletion, too */
-    "CREATE TEMP TRIGGER inserted AFTER INSERT ON state BEGIN SELECT send_change(new.key, NULL, new.value); "
-    "END;"
-    "CREATE TEMP TRIGGER updated AFTER UPDATE ON state BEGIN SELECT send_change(new.key, old.value, "
-    "new.value); END;"
-    "CREATE TEMP TRIGGER deleted AFTER DELETE ON state BEGIN SELECT send_change(old.key, old.value, NULL); "
-    "END;";
-
 static void close_file(struct sql_store *s)
 {
+    sql_cache_close(&s->rows);
     sqlite3_close_v2(s->db);
     s->db = NULL;
 }
 
 /* Locks the file, and begins a transaction. Because of invariant 3, nothing has to be synced. */
-static bool open_file(struct sql_store *s, const char *path, struct sql_error *e)
+static bool open_file(struct sql_store *s, const char *path, bool is_new, struct sql_error *e)
 {
     close_file(s);
     if (sqlite3_open_v2(path, &s->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, NULL))
         return fail_file(s, e);
-    sqlite3_create_function(s->db, "add_to_checksum", 2, SQLITE_UTF8, s, add_to_checksum, NULL, NULL);
-    sqlite3_create_function(s->db, "send_change", 3, SQLITE_UTF8, s, send_change, NULL, NULL);
-    return execute(s,
-                   "PRAGMA locking_mode = EXCLUSIVE; PRAGMA synchronous = OFF; PRAGMA journal_mode = WAL;"
-                   "PRAGMA journal_size_limit = 16000000; PRAGMA cache_size = -4000; BEGIN EXCLUSIVE",
-                   e);
+    return execute(s, "PRAGMA locking_mode = EXCLUSIVE; PRAGMA synchronous = OFF", e) &&
+           execute(s, is_new ? "PRAGMA journal_mode = OFF" : "PRAGMA journal_mode = WAL", e) &&
+           execute(s, "PRAGMA journal_size_limit = 16000000; PRAGMA cache_size = -4000; BEGIN EXCLUSIVE", e);
 }
 
+/* A new file is filled without a journal, and gets one here. */
 static bool commit_file(struct sql_store *s, int64_t checkpoint_offset, struct sql_error *e)
 {
     char sql[128];
 
-    snprintf(sql, sizeof(sql), "UPDATE checkpoint SET offset = %" PRId64 "; COMMIT; BEGIN",
+    ASSERT(!sql_store_has_changes(s)); /* invariant 3 */
+    snprintf(sql, sizeof(sql),
+             "UPDATE checkpoint SET offset = %" PRId64 "; COMMIT; PRAGMA journal_mode = WAL; BEGIN EXCLUSIVE",
              checkpoint_offset);
-    if (!execute(s, sql, e))
+    if (!sql_cache_check(&s->rows, e) || !execute(s, sql, e))
         return false;
-    s->has_changes = false;
+    s->rows.has_spilled = false;
+    s->file_offset = checkpoint_offset;
+    s->file_ms = sql_cluster_monotonic_ms(s->cluster);
+    return true;
+}
+
+static bool write_file(struct sql_store *s, struct sql_error *e)
+{
+    s->state = SQL_STORE_IN_DOUBT;
+    sql_cache_write(&s->rows);
+    if (!commit_file(s, s->checkpoint_offset, e))
+        return false;
     s->state = SQL_STORE_OPEN;
     return true;
 }
 
+bool sql_store_update_file(struct sql_store *s, struct sql_error *e)
+{
+    const int64_t rows = sql_cache_count_unwritten(&s->rows);
+    const int64_t due_ms = s->file_ms + FILE_INTERVAL_MS + rows / FILE_ROWS_PER_MS;
+
+    assert_open(s);
+    return s->file_offset == s->checkpoint_offset ||
+           (rows < UNWRITTEN_ROWS_MAX && sql_cluster_monotonic_ms(s->cluster) < due_ms) || write_file(s, e);
+}
+
+/* ---- changing and committing ---- */
+
 bool sql_store_get(struct sql_store *s, struct arena *a, const char *key, const char **value,
                    struct sql_error *e)
 {
-    sqlite3_stmt *select;
-
     assert_open(s);
-    if (!prepare(s, "SELECT value FROM state WHERE key = ?", &select, e))
-        return false;
-    bind_bytes(select, 1, SLICE(key));
-    *value = sqlite3_step(select) == SQLITE_ROW ? arena_str(a, get_column(select, 0)) : NULL;
-    return finalize(s, select, e);
+
+    const struct sql_entry *entry = sql_cache_get(&s->rows, SLICE(key));
+
+    *value = entry->len ? arena_str(a, slice_of(entry->value, entry->len)) : NULL;
+    return sql_cache_check(&s->rows, e);
 }
 
 bool sql_store_put(struct sql_store *s, const char *key, const char *value, struct sql_error *e)
 {
-    sqlite3_stmt *replace;
-
     assert_open(s);
     ASSERT(key[0] == '#');
-    if (!prepare(s,
-                 value ? "INSERT INTO state VALUES (?1, ?2) ON CONFLICT DO UPDATE SET value = ?2"
-                       : "DELETE FROM state WHERE key = ?1",
-                 &replace, e))
-        return false;
-    bind_bytes(replace, 1, SLICE(key));
-    if (value)
-        bind_bytes(replace, 2, SLICE(value));
-    sqlite3_step(replace);
-    return finalize(s, replace, e);
+    sql_cache_put(&s->rows, SLICE(key), value ? SLICE(value) : SLICE_NULL);
+    return sql_cache_check(&s->rows, e);
 }
 
-/* ---- committing ---- */
+static bool send_row(struct sql_cache *rows, struct slice key, struct slice value, struct sql_error *e)
+{
+    struct sql_store *s = container_of(rows, struct sql_store, rows);
+
+    assert_open(s);
+    s->has_sent = true;
+    return send_record(s, key, value, e);
+}
 
 bool sql_store_has_changes(const struct sql_store *s)
 {
-    return s->has_changes;
+    return s->has_sent || s->rows.unsent.n > 0;
 }
 
 bool sql_store_commit(struct sql_store *s, struct sql_error *e)
 {
-    const struct checkpoint checkpoint = format_checkpoint(s->checksum);
-    int64_t offset;
+    const int64_t previous = s->checkpoint_offset;
 
     assert_open(s);
+    sql_cache_send(&s->rows);
     s->state = SQL_STORE_IN_DOUBT;
-    if (s->has_failed)
-        *e = s->failure;
-    return !s->has_failed && commit_with_record(s, CHECKPOINT_KEY, checkpoint.text, &offset, e) &&
-           commit_file(s, offset, e);
+    if (!sql_cache_check(&s->rows, e) ||
+        !commit_with_record(s, CHECKPOINT_KEY, format_checkpoint(s->rows.checksum).text,
+                            &s->checkpoint_offset, e))
+        return false;
+    s->has_sent = false;
+    /* Eviction has written all rows since the previous checkpoint, so the file may name that one, at no further cost. */
+    if (s->rows.has_spilled && !commit_file(s, previous, e))
+        return false;
+    s->state = SQL_STORE_OPEN;
+    return true;
 }
 
 /* ---- the owner ---- */
@@ -397,14 +359,11 @@ struct restore {
     struct checkpoint checkpoint; /* the last one that was read */
     int64_t checkpoint_offset;    /* -1: none */
     bool agrees;                  /* the file has the checksum of that checkpoint */
-    sqlite3_stmt *replace, *erase;
 };
 
 /* A record that we haven't written needs no check here, because it changes the checksum. */
 static bool apply_record(struct restore *r, const struct sql_record *record, struct sql_error *e)
 {
-    sqlite3_stmt *change = record->value.p ? r->replace : r->erase;
-
     if (slice_is(record->key, OWNER_KEY))
         return true;
     if (slice_is(record->key, CHECKPOINT_KEY)) {
@@ -418,11 +377,8 @@ static bool apply_record(struct restore *r, const struct sql_record *record, str
         r->checkpoint_offset = record->offset;
         return true;
     }
-    bind_bytes(change, 1, record->key);
-    if (record->value.p)
-        bind_bytes(change, 2, record->value);
-    sqlite3_step(change);
-    return sqlite3_reset(change) == SQLITE_OK || fail_file(r->store, e);
+    sql_cache_restore(&r->store->rows, record->key, record->value);
+    return sql_cache_check(&r->store->rows, e);
 }
 
 /* Applies the records from `start` up to the owner record, and sets r->agrees. */
@@ -432,23 +388,20 @@ static bool apply_records(struct restore *r, int64_t start, struct sql_error *e)
     struct sql_reader *reader =
         sql_reader_open(s->cluster, s->topic, &(struct sql_range){0, start, SQL_NO_END}, 1, e);
     struct sql_record record = {.offset = -1};
-    bool ok = reader && prepare(s, "REPLACE INTO state VALUES (?, ?)", &r->replace, e) &&
-              prepare(s, "DELETE FROM state WHERE key = ?", &r->erase, e);
+    bool ok = reader != NULL;
 
+    sql_cache_open(&s->rows, s->db, sql_cluster_random(s->cluster));
+    s->rows.send = send_row;
     r->checkpoint = format_checkpoint(0);
     r->checkpoint_offset = -1;
     while (ok && record.offset < r->owner_offset)
         ok = read_record(s, reader, &record, e) == SQL_READ_RECORD && apply_record(r, &record, e);
     sql_reader_close(reader);
-    sqlite3_finalize(r->replace);
-    sqlite3_finalize(r->erase);
-    r->replace = r->erase = NULL;
     if (ok && record.offset > r->owner_offset) /* compaction has replaced our owner record */
         return fail_contested(s, e);
-    s->checksum = 0;
-    ok = ok && execute(s, "SELECT add_to_checksum(key, value) FROM state", e);
-    r->agrees = strcmp(r->checkpoint.text, format_checkpoint(s->checksum).text) == 0;
-    return ok;
+    r->agrees = ok && sql_cache_load(&s->rows) &&
+                strcmp(r->checkpoint.text, format_checkpoint(s->rows.checksum).text) == 0;
+    return ok && sql_cache_check(&s->rows, e);
 }
 
 static bool choose_path(struct restore *r, struct sql_error *e)
@@ -470,7 +423,7 @@ static int64_t open_cache(struct restore *r)
     int64_t offset = -1;
 
     /* The process that we have fenced unlocks the file when it notices that, unless it hangs. */
-    while (!open_file(s, r->path, &ignored)) {
+    while (!open_file(s, r->path, false, &ignored)) {
         if (sqlite3_errcode(s->db) != SQLITE_BUSY)
             return -1;
         if (sql_cluster_monotonic_ms(s->cluster) > deadline_ms || sql_cluster_is_interrupted(s->cluster)) {
@@ -481,11 +434,11 @@ static int64_t open_cache(struct restore *r)
         }
         sql_cluster_wait(s->cluster, WAIT_MS);
     }
-    if (prepare(s,
-                "SELECT offset, (SELECT key || value FROM state)" /* fails if a column is missing */
-                " FROM checkpoint, pragma_integrity_check WHERE integrity_check = 'ok' AND NOT EXISTS"
-                " (SELECT 1 FROM state WHERE typeof(key) != 'blob' OR value IS NULL)",
-                &select, &ignored) &&
+    if (sqlite3_prepare_v2(
+            s->db,
+            "SELECT offset, (SELECT key || value FROM state)" /* fails if a column is missing */
+            " FROM checkpoint, pragma_quick_check WHERE quick_check = 'ok'",
+            -1, &select, NULL) == SQLITE_OK &&
         sqlite3_step(select) == SQLITE_ROW)
         offset = sqlite3_column_int64(select, 0);
     sqlite3_finalize(select);
@@ -499,7 +452,7 @@ static bool rebuild_file(struct restore *r, struct sql_error *e)
     close_file(s);
     if (r->path[0])
         remove(r->path); /* SQLite discards the write-ahead log of a new file */
-    if (!open_file(s, r->path, e) ||
+    if (!open_file(s, r->path, true, e) ||
         !execute(s, SQL_STATE_SCHEMA "; CREATE TABLE checkpoint AS SELECT -1 AS offset", e) ||
         !apply_records(r, r->log_start, e))
         return false;
@@ -521,19 +474,27 @@ bool sql_store_open(struct sql_store *s, struct sql_error *e)
 
     const int64_t cached = s->directory ? open_cache(&r) : -1;
 
-    if (cached >= r.log_start && cached < r.owner_offset && !apply_records(&r, cached, e))
+    /* If it is the file that fails, a new one may do. */
+    if (cached >= r.log_start && cached < r.owner_offset && !apply_records(&r, cached, e) &&
+        !s->rows.has_failed)
         return false;
     if ((!r.agrees || r.checkpoint_offset < 0) && !rebuild_file(&r, e))
         return false;
     ASSERT(r.agrees); /* invariant 3 */
-    return execute(s, track_changes, e) && commit_file(s, r.checkpoint_offset, e);
+    s->checkpoint_offset = r.checkpoint_offset;
+    return write_file(s, e);
 }
 
 void sql_store_close(struct sql_store *s)
 {
+    struct sql_error ignored; /* the topic has it all */
+
+    if (s->state == SQL_STORE_OPEN && s->directory && !sql_store_has_changes(s) &&
+        s->file_offset != s->checkpoint_offset && sql_cache_count_unwritten(&s->rows) <= CLOSING_ROWS_MAX)
+        write_file(s, &ignored);
     close_file(s);
     sql_writer_close(s->writer);
     s->writer = NULL;
-    s->has_failed = false;
+    s->has_sent = false;
     s->state = SQL_STORE_CLOSED;
 }

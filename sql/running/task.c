@@ -2,18 +2,21 @@
  *
  *   #first        the definition of its first run. It has a transaction of its own, so that it is the first row of the topic
  *   #current      the definition of its last run, if it has ever changed
- *   #layout       the plan's state_layout
+ *   #layout       the plan's state_layout. While the flow has unfinished work, a line follows with the version of its format. So a weir
+ *                 that would overlook that work, such as 0.3.0, refuses the state
  *   #partitions   how many the topic of the results had at first. A table keeps to these, so that no key moves
  *   #counts       struct sql_counts, in decimal, with blanks between the numbers
  *
  * Each record counts exactly once because one transaction has its results, its changes of the state, and its position. So before each
  * commit of a running query, assert_may_commit() checks these invariants:
  *  1. Nothing has failed since the start. A failure may leave a record half processed, so the task must be stopped.
- *  2. No record is in the flow, and the flow has written all its cached state to the store since the last record.
+ *  2. The flow has given all its state to the store since it last worked. A record is in the flow only as the cause of unfinished work.
  *  3. The store has the position behind the last processed record of each partition.
  *  4. The writer has all lines of the processing log.
  * And afterwards:
- *  5. A step that reports SQL_STEP_IDLE leaves nothing uncommitted. sql_task_publish() relies on that. */
+ *  5. A step that reports SQL_STEP_IDLE leaves nothing uncommitted. sql_task_publish() relies on that.
+ *
+ * Unfinished work has rows of the plan that began it. So after a change of the query, the earlier definition runs until that work is done. */
 #include "sql/running/task.h"
 #include "base/check.h"
 #include "base/text/text.h"
@@ -27,6 +30,8 @@
 #define LAYOUT_KEY     "#layout"
 #define PARTITIONS_KEY "#partitions"
 #define COUNTS_KEY     "#counts"
+
+#define UNFINISHED_LINE "unfinished work, version 1\n"
 
 enum {
     WAIT_MS = 10,
@@ -45,7 +50,8 @@ enum {
 struct run {
     struct sql_driver driver;
     struct sql_store *store;
-    bool is_sound; /* it has started, and nothing has failed since */
+    bool is_sound;      /* it has started, and nothing has failed since */
+    bool is_unfinished; /* the stored layout says so */
     struct arena arena;
     struct sql_context context;
     struct sql_sink sink;
@@ -60,7 +66,8 @@ struct run {
 struct sql_task {
     struct sql_runner runner;
     struct sql_task_options options;
-    const struct sql_definition *definition;
+    const struct sql_definition *definition; /* that runs */
+    const struct sql_definition *wanted; /* the same, except during the unfinished work of an earlier one */
     struct arena arena, scratch;
     struct sql_store store;
     struct run *run; /* NULL: it is stopped */
@@ -91,6 +98,8 @@ static void note_progress(struct sql_task *t)
         input->topic = t->definition->inputs.v[i]->topic;
         for (int k = 0; k < run->saved[i].n; k++)
             input->position += run->saved[i].v[k].next_offset;
+        if (run->driver.current && run->driver.current->arrival.input == i)
+            input->position--; /* a query that waits for this one must get all results of that record */
     }
 }
 
@@ -134,7 +143,7 @@ void sql_task_report(struct sql_task *t, enum sql_query_state state, const char 
         r->error = NULL;
     r->state = state;
     r->time_ms = sql_cluster_wall_ms(t->runner.cluster);
-    r->lag = state == SQL_QUERY_RUNNING ? sql_merge_lag(t->run->driver.merge) : -1;
+    r->lag = state == SQL_QUERY_RUNNING ? sql_merge_lag(t->run->driver.merge) + !!t->run->driver.current : -1;
     if (error) {
         sql_fail(&t->last_error, "%s", error);
         r->error = t->last_error.message;
@@ -190,13 +199,13 @@ static const char *advise_restart(const struct sql_definition *d)
                : "To start over, DROP its stream or table with DELETE TOPIC, and create it again";
 }
 
-static const struct sql_definition *parse_definition(struct arena *a, const char *text, struct sql_error *e)
+static struct sql_definition *parse_definition(struct arena *a, const char *text, struct sql_error *e)
 {
     struct arena scratch;
 
     arena_init(&scratch, a->heap, SIZE_MAX);
 
-    const struct sql_definition *d = sql_definition_load(a, doc_parse(&scratch, SLICE(text), NULL, NULL), e);
+    struct sql_definition *d = sql_definition_load(a, doc_parse(&scratch, SLICE(text), NULL, NULL), e);
 
     arena_drop(&scratch);
     return d;
@@ -263,11 +272,37 @@ static bool commit_rows(struct sql_task *t, struct sql_error *e)
     return !sql_store_has_changes(&t->store) || sql_store_commit(&t->store, e);
 }
 
+static const char *format_layout(struct sql_task *t)
+{
+    return arena_printf(&t->scratch, "%s%s", t->run->driver.plan->state_layout,
+                        t->run->is_unfinished ? UNFINISHED_LINE : "");
+}
+
+/* Sets t->definition to the one that must run first. */
+static bool choose_definition(struct sql_task *t, struct sql_error *e)
+{
+    struct sql_definition *last;
+    const char *text;
+
+    if (!t->run->is_unfinished)
+        return true;
+    if (!sql_store_get(&t->store, &t->scratch, CURRENT_KEY, &text, e) ||
+        (!text && !sql_store_get(&t->store, &t->scratch, FIRST_KEY, &text, e)))
+        return false;
+    if (!text || strcmp(text, format_definition(&t->scratch, t->definition)) == 0)
+        return true;
+    if (!(last = parse_definition(&t->arena, text, e)) || !check_change(t, last, e))
+        return false;
+    last->accepted_gap = t->wanted->accepted_gap;
+    t->definition = last;
+    return true;
+}
+
 /* Sets *first to the definition of the first run. */
 static bool settle_definition(struct sql_task *t, const struct sql_definition **first, struct sql_error *e)
 {
     const char *text = format_definition(&t->scratch, t->definition), *first_text = text, *last_text;
-    const char *layout = t->run->driver.plan->state_layout;
+    const char *layout = format_layout(t);
     const struct sql_definition *last;
 
     if (!settle_row(t, FIRST_KEY, &first_text, e) || !commit_rows(t, e) ||
@@ -279,7 +314,7 @@ static bool settle_definition(struct sql_task *t, const struct sql_definition **
          !sql_store_put(&t->store, CURRENT_KEY, text, e)))
         return false;
     return settle_row(t, LAYOUT_KEY, &layout, e) &&
-           (strcmp(layout, t->run->driver.plan->state_layout) == 0 ||
+           (strcmp(layout, format_layout(t)) == 0 ||
             sql_store_fail_for_good(&t->store, e,
                                     "another version of weir has stored this query's state in another form"));
 }
@@ -373,7 +408,7 @@ static bool open_inputs(struct sql_task *t, const struct sql_definition *first, 
     for (int i = 0; i < n; i++)
         if (!sql_positions_load(&t->store, &run->arena, i, &run->saved[i], e))
             return false;
-    return sql_driver_open(&run->driver, t->store.db, starts, &t->definition->settings, e);
+    return sql_driver_open(&run->driver, &t->store.rows, starts, &t->definition->settings, e);
 }
 
 static struct run *new_run(struct sql_task *t)
@@ -381,7 +416,8 @@ static struct run *new_run(struct sql_task *t)
     const struct sql_runner *r = &t->runner;
     struct run *run = heap_alloc(r->heap, sizeof(*run));
 
-    run->driver = (struct sql_driver){.output.change = on_change, .problem = on_problem, .runner = r};
+    run->driver = (struct sql_driver){
+        .output.change = on_change, .problem = on_problem, .runner = r, .works_in_parts = true};
     run->store = &t->store;
     arena_init(&run->arena, r->heap, SIZE_MAX);
     sql_context_init(&run->context, &run->arena, sql_cluster_wall_ms(r->cluster),
@@ -393,9 +429,11 @@ static struct run *new_run(struct sql_task *t)
     return run;
 }
 
-bool sql_task_start(struct sql_task *t, struct sql_error *e)
+/* Plans the query, and opens its sink and its store. */
+static bool open_run(struct sql_task *t, struct sql_error *e)
 {
-    const struct sql_definition *d = t->definition, *first;
+    const struct sql_definition *d = t->definition;
+    const char *layout;
 
     ASSERT(!t->run);
     struct run *run = t->run = new_run(t);
@@ -409,9 +447,29 @@ bool sql_task_start(struct sql_task *t, struct sql_error *e)
     t->store.batch_bytes = run->sink.batch_bytes_max < SQL_BATCH_BYTES
                                ? (int32_t)run->sink.batch_bytes_max ?: 1
                                : SQL_BATCH_BYTES;
-    if (!sql_store_open(&t->store, e) || !load_counts(t, e) || !check_results(t, e) ||
-        !settle_definition(t, &first, e) || !settle_partitions(t, e) || !commit_rows(t, e) ||
-        !open_inputs(t, first, e))
+    if (!sql_store_open(&t->store, e) || !sql_store_get(&t->store, &t->scratch, LAYOUT_KEY, &layout, e))
+        return false;
+    run->is_unfinished = layout && strstr(layout, UNFINISHED_LINE);
+    return true;
+}
+
+bool sql_task_start(struct sql_task *t, struct sql_error *e)
+{
+    const struct sql_definition *first;
+
+    t->definition = t->wanted;
+    if (!open_run(t, e) || !choose_definition(t, e))
+        return false;
+    if (t->definition != t->wanted) {
+        sql_task_stop(t);
+        if (!open_run(t, e))
+            return false;
+    }
+
+    struct run *run = t->run;
+
+    if (!load_counts(t, e) || !check_results(t, e) || !settle_definition(t, &first, e) ||
+        !settle_partitions(t, e) || !commit_rows(t, e) || !open_inputs(t, first, e))
         return false;
     run->is_sound = true;
     note_progress(t);
@@ -421,7 +479,7 @@ bool sql_task_start(struct sql_task *t, struct sql_error *e)
                                   run->saved[0].n > 0   ? "where it had stopped"
                                   : first->starts.n > 0 ? "its creation on"
                                                         : "the beginning",
-                                  d->sink->topic));
+                                  t->definition->sink->topic));
     notice_lag(t);
     return true;
 }
@@ -448,7 +506,7 @@ struct sql_task *sql_task_new(const struct sql_runner *r, const struct sql_defin
 {
     struct sql_task *t = heap_alloc(r->heap, sizeof(*t));
 
-    *t = (struct sql_task){.runner = *r, .options = *options, .definition = d};
+    *t = (struct sql_task){.runner = *r, .options = *options, .definition = d, .wanted = d};
     arena_init(&t->arena, r->heap, SIZE_MAX);
     arena_init(&t->scratch, r->heap, SIZE_MAX);
     t->store = (struct sql_store){
@@ -537,6 +595,14 @@ static bool save_positions(struct sql_task *t, struct sql_error *e)
     return true;
 }
 
+static bool save_layout(struct sql_task *t, struct sql_error *e)
+{
+    if (t->run->is_unfinished == sql_flow_has_work(t->run->driver.flow))
+        return true;
+    t->run->is_unfinished = !t->run->is_unfinished;
+    return sql_store_put(&t->store, LAYOUT_KEY, format_layout(t), e);
+}
+
 static bool confirm_topic_ids(struct sql_task *t, struct sql_error *e)
 {
     for (int i = 0; i < t->definition->inputs.n; i++)
@@ -550,9 +616,10 @@ static void assert_may_commit(struct sql_task *t)
 {
     const struct run *run = t->run;
 
-    ASSERT(run->is_sound && !run->driver.flow_has_failed);    /* 1 */
-    ASSERT(!run->driver.current && !run->driver.needs_flush); /* 2 */
-    for (int i = 0; i < t->definition->inputs.n; i++) {       /* 3 */
+    ASSERT(run->is_sound && !run->driver.flow_has_failed);                            /* 1 */
+    ASSERT(!run->driver.needs_flush && (!run->driver.current || run->is_unfinished)); /* 2 */
+    ASSERT(run->is_unfinished == sql_flow_has_work(run->driver.flow));
+    for (int i = 0; i < t->definition->inputs.n; i++) { /* 3 */
         const struct sql_positions current = sql_merge_positions(run->driver.merge, &t->scratch, i);
 
         ASSERT(current.n == run->saved[i].n);
@@ -580,7 +647,8 @@ static bool commit(struct sql_task *t, struct sql_error *e)
     struct run *run = t->run;
     const struct sql_counts *c = &run->driver.counts;
 
-    if (!check_inputs_after_pause(t, e) || !sql_driver_flush(&run->driver, e) || !save_positions(t, e))
+    if (!check_inputs_after_pause(t, e) || !sql_driver_flush(&run->driver, e) || !save_positions(t, e) ||
+        !save_layout(t, e))
         return false;
     if (has_uncommitted_work(t)) {
         if (!confirm_topic_ids(t, e) || !sql_processing_log_send(&run->log, t->store.writer, e) ||
@@ -598,7 +666,7 @@ static bool commit(struct sql_task *t, struct sql_error *e)
         return false;
     }
     run->owner_due_ms = now_ms(t) + OWNER_CHECK_MS;
-    return true;
+    return sql_store_update_file(&t->store, e);
 }
 
 static enum sql_step end_step(struct sql_task *t, enum sql_step step)
@@ -621,7 +689,10 @@ enum sql_step sql_task_step(struct sql_task *t, struct sql_error *e)
         blame_gap(t, e);
         return end_step(t, SQL_STEP_FAILED);
     }
-    if (read == SQL_READ_CAUGHT_UP || now_ms(t) >= run->commit_due_ms) {
+
+    const bool is_outdated = t->definition != t->wanted && !sql_flow_has_work(run->driver.flow);
+
+    if (read == SQL_READ_CAUGHT_UP || is_outdated || now_ms(t) >= run->commit_due_ms) {
         if (!commit(t, e))
             return end_step(t, SQL_STEP_FAILED);
         run->commit_due_ms = now_ms(t) + BUSY_COMMIT_MS;
@@ -631,7 +702,11 @@ enum sql_step sql_task_step(struct sql_task *t, struct sql_error *e)
     }
     if (now_ms(t) >= run->lag_notice_due_ms)
         notice_lag(t);
-    return end_step(t, read == SQL_READ_CAUGHT_UP ? SQL_STEP_IDLE : SQL_STEP_BUSY);
+    if (is_outdated && !run->is_unfinished) {
+        sql_task_stop(t);
+        return sql_task_start(t, e) ? SQL_STEP_BUSY : SQL_STEP_FAILED;
+    }
+    return end_step(t, read == SQL_READ_CAUGHT_UP && !run->is_unfinished ? SQL_STEP_IDLE : SQL_STEP_BUSY);
 }
 
 enum sql_step sql_task_hold(struct sql_task *t, const char *awaited, struct sql_error *e)

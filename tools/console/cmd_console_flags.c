@@ -70,6 +70,9 @@ const struct flag flags_consume[] = {
     {0},
 };
 
+#define FLAG_STATE_MEMORY \
+    {"statestore-cache-max-bytes", 0, FLAG_NUMBER, "BYTES", "268435456", NULL, "the memory for the state of all queries of this process together; further state is read from files"}
+
 const struct flag flags_sql[] = {
     {"file", 'f', FLAG_TEXT, "FILE", NULL, NULL, "run this file before the argument, with private declarations; this process runs the persistent queries"},
     {"interactive", 'i', FLAG_BOOL, NULL, NULL, NULL, "open the prompt after the file and the argument have run"},
@@ -79,6 +82,7 @@ const struct flag flags_sql[] = {
     {"events", 0, FLAG_BOOL, NULL, NULL, NULL, NULL}, /* for `weir ui` */
     {"read-only", 0, FLAG_BOOL, NULL, NULL, NULL, "refuse statements that change the cluster"},
     {"state-dir", 0, FLAG_TEXT, "DIR", NULL, NULL, "where persistent queries cache their state; by default ~/.local/state/weir/sql"},
+    FLAG_STATE_MEMORY,
     {"command-property", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "a setting of the client"},
     {"service-id", 0, FLAG_TEXT, "ID", "default_", NULL, "names the catalog of streams, tables and queries that prompts and servers share"},
     {"server", 0, FLAG_TEXT, "URL", NULL, NULL, "let this `weir sql server` run the statements, also those of --file; it gets the login of --command-config"},
@@ -94,6 +98,7 @@ const struct flag flags_sql_server[] = {
     {"service-id", 0, FLAG_TEXT, "ID", "default_", NULL, "servers with the same id share a catalog, and its queries"},
     {"file", 'f', FLAG_TEXT, "FILE", NULL, NULL, "run only the queries of this file, and take no statements"},
     {"state-dir", 0, FLAG_TEXT, "DIR", NULL, NULL, "where it caches state and tables; by default ~/.local/state/weir/sql"},
+    FLAG_STATE_MEMORY,
     {"tls-config", 0, FLAG_TEXT, "FILE", NULL, NULL, "serve HTTPS with the settings ssl.* of this file, which are those of a broker"},
     {"allow-anonymous", 0, FLAG_BOOL, NULL, NULL, NULL, "listen beyond loopback although the cluster has no logins, as in a container"},
     {"allow-plain-http", 0, FLAG_BOOL, NULL, NULL, NULL, "take passwords without TLS beyond loopback, as behind a proxy"},

@@ -4,6 +4,7 @@
  * A script has records such as "S:1,2,x@30/1": the source, its columns, the timestamp and the partition. "_" is NULL, and a record with
  * only a key is a tombstone. Changes are written alike, with "-" before a tombstone and with their window. */
 #include "base/containers/list.h"
+#include "base/containers/map.h"
 #include "base/text/text.h"
 #include "sql/flow/clock.h"
 #include "sql/flow/flow.h"
@@ -21,10 +22,13 @@ struct world {
     struct sql_flow_output output;
     const struct sql_plan *plan;
     sqlite3 *db;
+    struct sql_cache rows;
     struct sql_flow *flow;
     struct sql_error error;
+    struct sql_value row[COLUMNS + SQL_PSEUDO_COLUMNS];
     struct bytes seen;
-    bool restarts; /* after each record */
+    bool restarts; /* after each record, and each pause */
+    int pauses;
 };
 
 static const struct sql_source *resolve(struct sql_resolver *r, const struct sql_from *from,
@@ -76,12 +80,14 @@ static struct world *world_new(void)
     struct heap *heap = heap_new(false);
     struct world *w = heap_alloc(heap, sizeof *w);
 
-    *w = (struct world){
-        .heap = heap, .resolver.resolve = resolve, .output = {see_change, see_problem, see_late, true, NULL}};
+    *w = (struct world){.heap = heap,
+                        .resolver.resolve = resolve,
+                        .output = {see_change, see_problem, see_late, true, NULL, NULL, NULL}};
     arena_init(&w->arena, heap, SIZE_MAX);
     bytes_init(&w->seen, heap);
     sql_context_init(&w->context, &w->arena, NOW_MS, 1);
     CHECK_EQ(sqlite3_open(":memory:", &w->db), SQLITE_OK);
+    CHECK_EQ(sqlite3_exec(w->db, SQL_STATE_SCHEMA, NULL, NULL, NULL), SQLITE_OK);
     return w;
 }
 
@@ -90,6 +96,7 @@ static void world_drop(struct world *w)
     struct heap *heap = w->heap;
 
     sql_flow_drop(w->flow);
+    sql_cache_close(&w->rows);
     CHECK_EQ(sqlite3_close(w->db), SQLITE_OK);
     sql_context_drop(&w->context);
     bytes_drop(&w->seen);
@@ -105,12 +112,51 @@ static const struct sql_plan *plan(struct world *w, const char *query, enum sql_
     return w->plan = s ? sql_plan_query(&w->context, s->query, &w->resolver, purpose, &w->error) : NULL;
 }
 
+/* The new flow has only what the file has. */
+static void reopen(struct world *w)
+{
+    sql_flow_drop(w->flow);
+    sql_cache_close(&w->rows);
+    arena_drop(&w->context.scratch);
+    sql_cache_open(&w->rows, w->db, 1);
+    CHECK(sql_cache_load(&w->rows));
+    w->flow = sql_flow_new(w->plan, &w->rows, &w->output, &w->error);
+}
+
 static void restart(struct world *w)
 {
+    const uint64_t checksum = w->rows.checksum;
+
     CHECK_STR(w->error.message, "");
-    sql_flow_drop(w->flow);
-    w->flow = sql_flow_new(w->plan, w->db, &w->output, &w->error);
+    if (w->flow)
+        sql_cache_write(&w->rows);
+    reopen(w);
     CHECK(w->flow);
+    CHECK_EQ(w->rows.checksum, checksum);
+}
+
+/* Commits and restarts at each pause. */
+static bool finish_work(struct world *w)
+{
+    for (; sql_flow_has_work(w->flow); w->pauses++) {
+        if (!sql_flow_flush(w->flow, &w->error))
+            return false;
+        restart(w);
+        if (!sql_flow_resume(w->flow, &w->error))
+            return false;
+    }
+    return true;
+}
+
+static bool flush(struct world *w)
+{
+    bool (*should_pause)(struct sql_flow_output *) = w->output.should_pause;
+    bool ok = sql_flow_flush(w->flow, &w->error) && finish_work(w);
+
+    w->output.should_pause = NULL;
+    ok = ok && (!should_pause || sql_flow_flush(w->flow, &w->error)); /* stores that the work is done */
+    w->output.should_pause = should_pause;
+    return ok;
 }
 
 static struct world *start(const char *query)
@@ -133,9 +179,9 @@ static struct sql_value take_value(struct slice *rest, char end, enum sql_kind k
                                                           : SQL_BYTES_VALUE(kind, text);
 }
 
-static bool push(struct world *w, struct slice record)
+static bool begin_push(struct world *w, struct slice record)
 {
-    struct sql_value row[COLUMNS + SQL_PSEUDO_COLUMNS] = {0}, *pseudo = row + COLUMNS;
+    struct sql_value *row = memset(w->row, 0, sizeof w->row), *pseudo = row + COLUMNS;
     struct sql_arrival arrival = {.row = row};
     struct slice name, columns;
 
@@ -161,22 +207,27 @@ static bool push(struct world *w, struct slice record)
     return sql_flow_push(w->flow, &arrival, &w->error);
 }
 
+static bool push(struct world *w, struct slice record)
+{
+    return begin_push(w, record) && finish_work(w);
+}
+
 /* Returns the changes of these records and of a flush, or the error. */
 static const char *play(struct world *w, const char *script)
 {
     w->seen.len = 0;
     for (struct slice rest = SLICE(script), record;
          slice_cut(&rest, ' ', &record) && record.len && push(w, record);)
-        if (w->restarts && sql_flow_flush(w->flow, &w->error))
+        if (w->restarts && flush(w))
             restart(w);
-    return sql_flow_flush(w->flow, &w->error) ? arena_str(&w->arena, slice_trim(bytes_slice(&w->seen)))
-                                              : w->error.message;
+    return flush(w) ? arena_str(&w->arena, slice_trim(bytes_slice(&w->seen))) : w->error.message;
 }
 
 static const char *ask_state(struct world *w, const char *query)
 {
     sqlite3_stmt *s;
 
+    sql_cache_write(&w->rows);
     CHECK_EQ(sqlite3_prepare_v2(w->db, query, -1, &s, NULL), SQLITE_OK);
     const char *text =
         sqlite3_step(s) == SQLITE_ROW ? arena_printf(&w->arena, "%s", sqlite3_column_text(s, 0)) : NULL;
@@ -293,6 +344,151 @@ TEST_EACH(sql_flow, continues_exactly, EXAMPLES)
     world_drop(restarted);
 }
 
+static bool always(struct sql_flow_output *o)
+{
+    return true;
+}
+
+#define DUMP_STATE "SELECT ifnull(group_concat(hex(key) || '=' || hex(value), ' '), '') FROM state"
+
+/* Returns how often it has paused. */
+static int check_pauses(const struct example *row)
+{
+    struct world *steady = start(row->query), *paused = start(row->query);
+    const char *script = arena_printf(&steady->arena, "%s%s", row->script, random_script(steady));
+
+    paused->output.should_pause = always;
+    CHECK_STR(play(paused, script), play(steady, script));
+    CHECK_STR(ask_state(paused, DUMP_STATE), ask_state(steady, DUMP_STATE));
+
+    const int pauses = paused->pauses;
+
+    world_drop(steady);
+    world_drop(paused);
+    return pauses;
+}
+
+static const struct example NESTED[] = {
+    {"streams_and_windows",
+     "SELECT s.w, COUNT(*), SUM(r.v), SUM(q.v) FROM s LEFT JOIN r WITHIN 10 MILLISECONDS " GRACE
+     " ON s.k = r.k "
+     "FULL JOIN q WITHIN 20 MILLISECONDS " GRACE
+     " ON s.v = q.v WINDOW TUMBLING (SIZE 30 MILLISECONDS, GRACE PERIOD 60 MILLISECONDS) "
+     "GROUP BY s.w EMIT FINAL",
+     "S:1,1,x@1", NULL},
+    {"index_and_table_functions",
+     "SELECT s.v, t.k, EXPLODE(GENERATE_SERIES(0, t.k)), EXPLODE(ARRAY[s.w, t.w]) FROM s LEFT JOIN t ON s.v "
+     "= t.v",
+     "S:1,1,x@1", NULL},
+    {"foreign_key_and_groups", "SELECT t2.w, COUNT(*) FROM t LEFT JOIN t2 ON t.v = t2.k GROUP BY t2.w",
+     "T:1,1@1", NULL},
+    {"windowed_streams", "SELECT w.k, w2.v FROM w LEFT JOIN w2 WITHIN 5 MILLISECONDS " GRACE " ON w.k = w2.k",
+     "W:1,1@1", NULL},
+};
+
+/* A flow that pauses after each step, and is then flushed and built again, gives the changes and the state of one that never pauses. */
+TEST_EACH(sql_flow, continues_exactly_after_any_step, EXAMPLES)
+{
+    check_pauses(row);
+}
+
+/* That holds for loops within loops, too. */
+TEST_EACH(sql_flow, continues_exactly_in_nested_loops, NESTED)
+{
+    CHECK(check_pauses(row) > 50);
+}
+
+/* Plays the records until one leaves work after its first result, and stores that work. */
+static struct world *start_unfinished(const char *query, const char *script, struct slice last)
+{
+    struct world *w = start(query);
+
+    play(w, script);
+    w->seen.len = 0;
+    w->output.should_pause = always;
+    CHECK(begin_push(w, last));
+    while (w->seen.len == 0)
+        CHECK(sql_flow_resume(w->flow, &w->error));
+    CHECK(sql_flow_has_work(w->flow) && sql_flow_flush(w->flow, &w->error));
+    return w;
+}
+
+static const struct fan_out {
+    const char *name, *query, *script, *last, *first, *others;
+} FAN_OUTS[] = {
+    {"foreign_key", FOREIGN(""), "T:1,7@1 T:2,7@2", "T2:7,0,x@3", " 1,x@3", " 1,x@3 2,x@3"},
+    {"index", "SELECT t.v, t.k FROM s JOIN t ON s.v = t.v", "T:1,7@1 T:2,7@2", "S:0,7@3", " 7,1@3",
+     " 7,1@3 7,2@3"},
+    {"streams", STREAMS("s.k", "", ""), "S:1,1@1 S:1,2@2", "R:1,3@3", " 1,1,3@3", " 1,1,3@3 1,2,3@3"},
+    {"unmatched", STREAMS("s.k", "LEFT", GRACE), "S:1,1@1 S:2,2@2", "R:3,3@99", " 1,1,_@1",
+     " 1,1,_@1 2,2,_@2"},
+    {"windows", TUMBLING " EMIT FINAL", "S:1,0@1 S:2,0@2", "S:1,0@99", " 1,1@1[0,10]",
+     " 1,1@1[0,10] 2,1@2[0,10]"},
+    {"sessions", SESSION " EMIT FINAL", "S:1,0@1 S:2,0@2", "S:1,0@99", " 1,1@1[1,1]",
+     " 1,1@1[1,1] 2,1@2[2,2]"},
+    {"table_functions", "SELECT k, EXPLODE(ARRAY[v, 7]) FROM s", "", "S:1,2@1", " 1,2@1", " 1,2@1 1,7@1"},
+};
+
+/* Each loop that depends on the data can be committed between two of its results. */
+TEST_EACH(sql_flow, pauses_between_the_results_of_a_row, FAN_OUTS)
+{
+    struct world *w = start_unfinished(row->query, row->script, SLICE(row->last));
+
+    CHECK_STR(arena_str(&w->arena, bytes_slice(&w->seen)), row->first);
+    CHECK(finish_work(w));
+    CHECK_STR(arena_str(&w->arena, bytes_slice(&w->seen)), row->others);
+    world_drop(w);
+}
+
+/* Whatever bytes its unfinished work has, a flow goes on or says that it is damaged. */
+TEST_EACH(sql_flow, survives_damaged_work, FAN_OUTS)
+{
+    for (int i = 0; i < 200; i++) {
+        struct world *w = start_unfinished(row->query, row->script, SLICE(row->last));
+        ask_state(w, arena_printf(
+                         &w->arena,
+                         "UPDATE state SET value = CAST(substr(value, 1, %d) || x'%02x' || substr(value, %d) "
+                         "AS BLOB) WHERE hex(key) LIKE '77%%'",
+                         i, i % 8 == 7 ? i / 8 % 8 : 0xff, i + 2));
+        w->output.should_pause = NULL;
+        reopen(w);
+        if (w->flow)
+            sql_flow_resume(w->flow, &w->error);
+        CHECK(!w->error.message[0] || strstr(w->error.message, "damaged"));
+        world_drop(w);
+    }
+}
+
+/* Unfinished work may be larger than a record of the state's topic. */
+TEST(sql_flow, large_work_is_stored_in_pieces)
+{
+    struct world *w = start_unfinished("SELECT k, LEN(EXPLODE(ARRAY[LPAD('a', 700000, 'abcdefghij'), "
+                                       "LPAD('a', 800000, 'abcdefghij')])) FROM s",
+                                       "", SLICE("S:1,2@1"));
+
+    CHECK_STR(ask_state(w, "SELECT count(*) || ' ' || max(length(value)) FROM state"), "6 262144");
+    CHECK(finish_work(w) && flush(w));
+    CHECK_STR(arena_str(&w->arena, bytes_slice(&w->seen)), " 1,700000@1 1,800000@1");
+    CHECK_STR(ask_state(w, DUMP_STATE), "");
+    world_drop(w);
+}
+
+/* The bytes of unfinished work are those of version 1. */
+TEST(sql_flow, work_keeps_its_stored_format)
+{
+    struct world *w = start_unfinished(FAN_OUTS[0].query, FAN_OUTS[0].script, SLICE(FAN_OUTS[0].last));
+
+    CHECK_STR(ask_state(w, DUMP_STATE " WHERE hex(key) LIKE '77%'"),
+              "77000000000000000000="
+              "00000000000000000000000000000000FFFFFFFFFFFFFFFF" /* partition, fan-out, cause */
+              "000000000000000600000000000000000000000000000001" /* kind, join, side */
+              "00000000000000030000000000000000000000000000000000000000000000000000000000000000"
+              "0101010101010101010101038107010778000004810301010101010101038107" /* the slots */
+              "000000000000000000000000000000000000000000000001"
+              "000000000000000A66000381076C000381010000000000000005");
+    world_drop(w);
+}
+
 /* Whatever bytes the state has, a flow goes on or says that it is damaged. */
 TEST_EACH(sql_flow, survives_damaged_state, EXAMPLES)
 {
@@ -304,8 +500,7 @@ TEST_EACH(sql_flow, survives_damaged_state, EXAMPLES)
                                   "UPDATE OR REPLACE state SET %s = CAST(substr(%s, 1, %d) || x'7f' || "
                                   "substr(%s, %d) AS BLOB) WHERE length(key) > 2",
                                   column, column, i / 2, column, i % 3 ? i / 2 + 2 : 99));
-        sql_flow_drop(w->flow);
-        w->flow = sql_flow_new(w->plan, w->db, &w->output, &w->error);
+        reopen(w);
         if (w->flow)
             play(w, row->script);
         CHECK(!w->error.message[0] || strstr(w->error.message, "damaged"));
@@ -414,10 +609,11 @@ TEST(sql_flow, outgrows_its_cache)
                             "'abcdefghij'))) > 0 AND COUNT(*) = 2 AND k % 100 = 0");
 
     w->output.wants_every_change = false;
+    sql_caches_set_limit(8 << 20);
     for (int i = 0; i < 500; i++) {
         const char *record = arena_printf(&w->arena, "S:%d,0,x@1", i % 250);
         CHECK(push(w, SLICE(record)));
-        CHECK(heap_used(w->heap) < 14 << 20);
+        CHECK(heap_used(w->heap) + sql_caches_used() < 14 << 20);
     }
     CHECK(sql_flow_flush(w->flow, &w->error));
     CHECK_STR(arena_str(&w->arena, bytes_slice(&w->seen)), " 0,2@1 100,2@1 200,2@1");

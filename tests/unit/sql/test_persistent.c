@@ -1,15 +1,19 @@
 /* The queries of a file, through faults and restarts. */
+#include "sql/flow/cache.h"
 #include "sql/service/status.h"
 #include "tests/unit/sql/sql_world.h"
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define TOTALS                                                                                               \
     "CREATE TABLE `totals` AS SELECT shop, count(*) AS n, sum(total) AS sum FROM orders GROUP BY shop;"
 #define BIG         "CREATE STREAM `big` AS SELECT id, shop FROM orders WHERE total >= 5;"
 #define STATE_TOPIC "_weir-sql-totals"
+
+enum { TRANSACTION_TIMEOUT_MS = 60000 };
 
 struct world {
     struct sql_world *sql;
@@ -22,6 +26,8 @@ struct world {
     void (*event)(
         struct world *w); /* happens once: at the call `event_call`, or else instead of the first stop */
     int64_t event_call;
+    int send_ms;            /* each record that a query writes takes so long */
+    int64_t transaction_ms; /* of these, since the last commit */
 };
 
 static void raise_event(struct world *w)
@@ -49,6 +55,14 @@ static bool on_call(struct sql_cluster *c, const char *function)
 
     if (w->event && c->calls == w->event_call)
         raise_event(w);
+    if (strcmp(function, "sql_writer_send") == 0) {
+        c->now_ms += w->send_ms;
+        w->stop_ms += w->send_ms;
+        w->transaction_ms += w->send_ms;
+    } else if (strcmp(function, "sql_writer_commit") == 0) {
+        CHECK(w->transaction_ms < TRANSACTION_TIMEOUT_MS);
+        w->transaction_ms = 0;
+    }
     return true;
 }
 
@@ -258,7 +272,176 @@ TEST(sql_persistent, lag_is_reported)
     world_drop(w);
 }
 
+/* ---- one record, many transactions ---- */
+
+#define SERIES(columns)                                                                                      \
+    "CREATE STREAM s (n INT, note STRING) WITH (kafka_topic = 'orders', value_format = 'JSON');"             \
+    "CREATE STREAM a AS SELECT EXPLODE(GENERATE_SERIES(1, n)) AS i" columns " FROM s"
+
+/* Its record gives `n` results, each of which takes a second. */
+static struct world *start_series(int n)
+{
+    const struct sql_header headers[] = {{SLICE("trace"), SLICE("7")}, {SLICE("none"), SLICE_NULL}};
+    struct world *w = world_new(1, 0);
+
+    CHECK_STR(run(w, SERIES("")), "");
+    memory_append_record(
+        w->cluster, "orders",
+        &(struct sql_record){.partition = 1,
+                             .timestamp = 5,
+                             .value = SLICE(arena_printf(&w->arena, "{\"n\":%d,\"note\":\"x\"}", n)),
+                             .headers = headers,
+                             .n_headers = 2});
+    w->send_ms = 1000;
+    return w;
+}
+
+/* The results of a record may take longer than a transaction may. */
+TEST(sql_persistent, record_is_committed_in_parts)
+{
+    struct world *w = start_series(200);
+
+    CHECK_STR(run(w, SERIES("")), "");
+    CHECK_STR(run(w, "SELECT count(*), sum(i) FROM a"), "200|20100");
+    world_drop(w);
+}
+
+/* At whichever call the process ends, each part comes once, and has the partition, time and headers of its record. The record itself
+ * needn't exist any more. */
+TEST(sql_persistent, parts_are_exact_after_a_crash_at_any_call)
+{
+    bool is_idle = false;
+
+    for (int call = 1; !is_idle; call++) {
+        struct world *w = start_series(3);
+
+        w->event = crash;
+        w->event_call = w->cluster->calls + call;
+        run_for(w, SERIES(""), 1000);
+        is_idle = w->event != NULL;
+        w->event = NULL;
+        if (strcmp(run(w, "SELECT count(*) FROM records('A')"), "0") != 0)
+            topic(w, "orders")->partitions.v[1].start = 1;
+        CHECK_STR(run(w, SERIES("")), "");
+        CHECK_STR(run(w, "SELECT i, rowpartition, rowtime, rowheaders[1]->key, len(rowheaders[1]->value), "
+                         "rowheaders[2]->value FROM a"),
+                  "1|1|5|trace|1|NULL; 2|1|5|trace|1|NULL; 3|1|5|trace|1|NULL");
+        world_drop(w);
+    }
+}
+
+static void crash_after_a_result(struct world *w)
+{
+    w->cluster->interrupted = topic(w, "A")->partitions.v[1].n > 1;
+    w->event = w->cluster->interrupted ? NULL : crash_after_a_result;
+    w->event_call++;
+}
+
+static struct world *leave_series_unfinished(void)
+{
+    struct world *w = start_series(3);
+
+    w->event = crash_after_a_result;
+    w->event_call = w->cluster->calls + 1;
+    CHECK_STR(run(w, SERIES("")), "");
+    CHECK_STR(run(w, "SELECT i FROM a"), "1");
+    return w;
+}
+
+/* An edit holds from the next record on, even if the last one is unfinished. */
+TEST(sql_persistent, unfinished_record_keeps_its_definition)
+{
+    struct world *w = leave_series_unfinished();
+
+    memory_append(w->cluster, "orders", 1, -1, NULL, "{\"n\":1,\"note\":\"y\"}");
+    CHECK_STR(run(w, SERIES(" , note") " WHERE note IS NOT NULL"), "");
+    CHECK_STR(run(w, "SELECT rowvalue_text FROM records('A')"),
+              "{\"I\":1}; {\"I\":2}; {\"I\":3}; {\"I\":1,\"NOTE\":\"y\"}");
+    world_drop(w);
+}
+
+/* weir 0.3.0 would overlook unfinished work, but it refuses a layout that it doesn't know. */
+TEST(sql_persistent, layout_differs_only_while_work_is_unfinished)
+{
+    static const char layout[] =
+        "SELECT rowvalue_text FROM latest('_weir-sql-A') WHERE rowkey_text = '#layout'";
+    struct world *w = leave_series_unfinished();
+
+    CHECK_STR(run(w, layout), "version 1\nread topic orders as a stream\nunfinished work, version 1\n");
+    CHECK_STR(run(w, SERIES("")), "");
+    CHECK_STR(run(w, layout), "version 1\nread topic orders as a stream\n");
+    world_drop(w);
+}
+
+/* A join that waits for this query goes by the reported position. */
+TEST(sql_persistent, unfinished_record_counts_as_lag)
+{
+    struct world *w = leave_series_unfinished();
+    struct sql_reports reports;
+
+    CHECK(sql_status_read(w->cluster, &w->arena, SQL_DEFAULT_SERVICE_ID, &reports, &w->sql->error));
+    CHECK_EQ(sql_status_find(&reports, "_weir-sql-A")->counts.written, 1);
+    CHECK_EQ(sql_status_find(&reports, "_weir-sql-A")->lag, 1);
+    world_drop(w);
+}
+
 /* ---- the file is a cache ---- */
+
+static int64_t size_of_log(struct world *w)
+{
+    struct stat status;
+
+    CHECK_EQ(stat(arena_printf(&w->arena, "%s-wal", state_file(w)), &status), 0);
+    return status.st_size;
+}
+
+static void add_orders_and_watch_file(struct world *w)
+{
+    static int64_t first_size, first_ms;
+
+    first_size = first_ms ? first_size : size_of_log(w);
+    first_ms = first_ms ?: w->cluster->now_ms;
+    add_orders(w, 5);
+    if (size_of_log(w) == first_size && w->cluster->now_ms - first_ms < 60000)
+        w->event = add_orders_and_watch_file;
+    else
+        CHECK(w->cluster->now_ms - first_ms > 20000 && size_of_log(w) > first_size);
+}
+
+/* A commit doesn't write the file. That happens twice a minute. */
+TEST(sql_persistent, file_is_written_seldom)
+{
+    struct world *w = world_new(1, 5);
+
+    w->event = add_orders_and_watch_file;
+    CHECK_STR(run_for(w, TOTALS, 1000), "");
+    check_totals(w);
+    world_drop(w);
+}
+
+/* A state that is larger than its memory stays exact through crashes, and its file stays of use. */
+TEST(sql_persistent, state_outgrows_its_memory)
+{
+    static const char query[] =
+        "CREATE TABLE `totals` AS SELECT id % 1500 AS k, count(*) AS n, "
+        "len(max(lpad(shop, 500, 'abcdefghij'))) AS size FROM orders GROUP BY id % 1500";
+    struct world *w = world_new(1, 1500);
+
+    sql_caches_set_limit(0);
+    CHECK_STR(run(w, query), "");
+    for (int i = 1; i <= 4; i++) {
+        add_orders(w, 1500);
+        w->event = crash;
+        w->event_call = w->cluster->calls + 900 * i;
+        CHECK_STR(run(w, query), "");
+        w->event = NULL;
+        topic(w, STATE_TOPIC)->records_read = 0;
+        CHECK_STR(run(w, query), "");
+        CHECK(topic(w, STATE_TOPIC)->records_read < 1500 + 100);
+    }
+    CHECK_STR(run(w, "SELECT n, count(*) FROM latest('totals') GROUP BY n"), "5|1500");
+    world_drop(w);
+}
 
 /* A restart with the file of the last run reads neither the state nor the input again. */
 TEST(sql_persistent, restart_reads_almost_nothing)

@@ -25,7 +25,13 @@ void sql_conf_set(rd_kafka_conf_t *conf, const char *name, const char *value)
 struct sql_cluster *sql_cluster_open(struct console *console)
 {
     struct sql_cluster *c = arena_alloc(&console->arena, sizeof(*c));
+    const int64_t state_bytes = flag_number(&console->flags, "statestore-cache-max-bytes");
 
+    if (state_bytes < 0) {
+        console_usage(console, "--statestore-cache-max-bytes can't be negative");
+        return NULL;
+    }
+    sql_caches_set_limit(state_bytes);
     sql_configure_sqlite();
     c->console = console;
     bytes_init(&c->brokers, console->heap);

@@ -1,0 +1,471 @@
+/* The entries are in a hash table with chains. That takes 16 to 24 bytes for a row, and `struct map` would take 40 to 120.
+ *
+ * Eviction is the clock algorithm: a hand goes round the buckets, and takes the entries that weren't used since it last came by. It passes
+ * unwritten entries, until it finds too few others. Then all are written at once, so that each page of the file gets many rows. */
+#include "sql/flow/cache.h"
+#include "base/check.h"
+#include "base/compression/codec.h"
+#include "base/containers/map.h"
+#include <stdlib.h>
+
+enum { BUCKETS_MIN = 64, EVICTED_PART = 8 };
+
+static struct {
+    struct usage used;
+    _Atomic size_t limit;
+    _Atomic uint64_t round; /* how often the limit was reached */
+} memory = {.limit = SIZE_MAX};
+
+void sql_caches_set_limit(size_t bytes)
+{
+    memory.limit = bytes;
+}
+
+size_t sql_caches_used(void)
+{
+    return usage_amount(&memory.used);
+}
+
+static struct slice key_of(const struct sql_entry *entry)
+{
+    return slice_of(entry->key, entry->key_len);
+}
+
+static struct slice value_of(const struct sql_entry *entry)
+{
+    return entry->len ? slice_of(entry->value, entry->len) : SLICE_NULL;
+}
+
+static int space_of(struct slice key)
+{
+    return key.len ? (unsigned)(key.p[0] - 'a') % SQL_SPACES : 0;
+}
+
+/* Its sum is stored in the topic. The shift keeps the sum from staying the same if two rows swap their values. */
+static uint64_t hash_row(struct slice key, struct slice value)
+{
+    uint64_t hash = 0;
+
+    for (int i = 0; i < 2 && value.len; i++) {
+        hash = (hash ^ xxh3_64(i == 0 ? key : value)) * 0x9e3779b97f4a7c15u;
+        hash ^= hash >> 32;
+    }
+    return hash;
+}
+
+bool sql_cache_check(const struct sql_cache *c, struct sql_error *e)
+{
+    if (c->has_failed)
+        *e = c->error;
+    return !c->has_failed;
+}
+
+/* ---- SQLite ---- */
+
+static void fail_in_sqlite(struct sql_cache *c, sqlite3 *db)
+{
+    if (c->has_failed)
+        return;
+    sql_fail(&c->error, "the file with the query's state has failed: %s", sqlite3_errmsg(db));
+    c->error.retriable = true; /* a full disk may get room again */
+    c->has_failed = true;
+}
+
+static sqlite3_stmt *prepare(struct sql_cache *c, sqlite3 *db, const char *text)
+{
+    sqlite3_stmt *statement = NULL;
+
+    if (sqlite3_prepare_v2(db, text, -1, &statement, NULL) != SQLITE_OK)
+        fail_in_sqlite(c, db);
+    return statement;
+}
+
+/* Returns whether there is a row. The caller resets the statement. */
+static bool run(struct sql_cache *c, sqlite3_stmt *statement, struct slice key)
+{
+    if (c->has_failed)
+        return false;
+    sqlite3_bind_blob64(statement, 1, key.p, key.len, SQLITE_STATIC);
+    int result = sqlite3_step(statement);
+    if (result != SQLITE_ROW && result != SQLITE_DONE)
+        fail_in_sqlite(c, sqlite3_db_handle(statement));
+    return result == SQLITE_ROW;
+}
+
+static struct slice column_of(sqlite3_stmt *statement, int column)
+{
+    const void *p = sqlite3_column_blob(statement, column);
+
+    return slice_of(p, sqlite3_column_bytes(statement, column));
+}
+
+/* ---- the hash table ---- */
+
+static struct sql_entry **bucket_of(const struct sql_cache *c, uint32_t hash)
+{
+    return &c->buckets[hash & (c->n_buckets - 1)];
+}
+
+static void link_entry(struct sql_cache *c, struct sql_entry *entry)
+{
+    entry->next = *bucket_of(c, entry->hash);
+    *bucket_of(c, entry->hash) = entry;
+}
+
+static void resize_table(struct sql_cache *c, size_t n_buckets)
+{
+    struct sql_entry **old = c->buckets;
+    size_t n_old = c->n_buckets;
+
+    c->buckets = heap_alloc(c->heap, n_buckets * sizeof *c->buckets);
+    c->n_buckets = n_buckets;
+    for (size_t i = 0; i < n_old; i++)
+        for (struct sql_entry *entry = old[i], *next; entry; entry = next) {
+            next = entry->next;
+            link_entry(c, entry);
+        }
+    heap_free(c->heap, old);
+}
+
+/* A new entry has no value yet. */
+static struct sql_entry *find_or_add(struct sql_cache *c, struct slice key, bool *is_new)
+{
+    uint32_t hash = (uint32_t)map_hash(c->seed, key);
+    struct sql_entry *entry = *bucket_of(c, hash);
+
+    while (entry && !(entry->hash == hash && slice_eq(key_of(entry), key)))
+        entry = entry->next;
+    *is_new = !entry;
+    if (entry)
+        return entry;
+    if (++c->n_entries > c->n_buckets)
+        resize_table(c, 2 * c->n_buckets);
+    entry = heap_alloc(c->heap, sizeof *entry + key.len);
+    entry->hash = hash;
+    entry->key_len = key.len;
+    slice_copy_to(entry->key, key);
+    link_entry(c, entry);
+    return entry;
+}
+
+static void free_entry(struct sql_cache *c, struct sql_entry **link)
+{
+    struct sql_entry *entry = *link;
+
+    *link = entry->next;
+    c->n_entries--;
+    heap_free(c->heap, entry->value);
+    heap_free(c->heap, entry);
+}
+
+static void forget_if_deleted(struct sql_cache *c, struct sql_entry *entry)
+{
+    if (entry->len || entry->is_unsent || entry->is_unwritten)
+        return;
+    struct sql_entry **link = bucket_of(c, entry->hash);
+
+    while (*link != entry)
+        link = &(*link)->next;
+    free_entry(c, link);
+}
+
+static void copy_value(struct sql_cache *c, struct sql_entry *entry, struct slice value)
+{
+    if (value.len != entry->len) {
+        heap_free(c->heap, entry->value);
+        entry->value = value.len ? heap_resize(c->heap, NULL, value.len) : NULL;
+        entry->len = value.len;
+    }
+    if (value.len)
+        memcpy(entry->value, value.p, value.len);
+}
+
+/* ---- sending and writing ---- */
+
+void sql_cache_defer(struct sql_cache *c, struct sql_entry *entry)
+{
+    ASSERT(entry->is_unsent && entry->is_unwritten); /* so that what `finish` changes is stored */
+    if (!entry->is_pending)
+        *vector_add(c->heap, &c->pending) = entry;
+    entry->is_pending = true;
+}
+
+void sql_cache_release(struct sql_cache *c)
+{
+    for (int i = 0; i < c->pending.n; i++) {
+        if (c->pending.v[i]->len && !c->has_failed)
+            c->finish(c->user, c->pending.v[i]);
+        c->pending.v[i]->is_pending = false;
+    }
+    c->pending.n = 0;
+}
+
+static void send_rows(struct sql_cache *c)
+{
+    sql_cache_release(c);
+    for (int i = 0; i < c->unsent.n; i++) {
+        struct sql_entry *entry = c->unsent.v[i];
+
+        c->checksum += hash_row(key_of(entry), value_of(entry));
+        if (c->send && !c->has_failed && (entry->len || entry->was_in_topic))
+            c->has_failed = !c->send(c, key_of(entry), value_of(entry), &c->error);
+        entry->is_unsent = false;
+        forget_if_deleted(c, entry);
+    }
+    vector_drop(c->heap, &c->unsent);
+}
+
+static int compare_entries(const void *a, const void *b)
+{
+    return slice_cmp(key_of(*(struct sql_entry *const *)a), key_of(*(struct sql_entry *const *)b));
+}
+
+static void write_space(struct sql_cache *c, int space)
+{
+    struct sql_entries *rows = &c->unwritten[space];
+
+    if (rows->n > 1)
+        qsort(rows->v, rows->n, sizeof *rows->v, compare_entries); /* SQLite then visits each page once */
+    for (int i = 0; i < rows->n; i++) {
+        struct sql_entry *entry = rows->v[i];
+
+        if (entry->is_pending)
+            sql_cache_release(c);
+        sqlite3_stmt *statement = entry->len ? c->replace : c->remove;
+        if (entry->len && !c->has_failed)
+            sqlite3_bind_blob64(statement, 2, entry->value, entry->len, SQLITE_STATIC);
+        run(c, statement, key_of(entry));
+        sqlite3_reset(statement);
+        entry->is_unwritten = false;
+        forget_if_deleted(c, entry);
+    }
+    vector_drop(c->heap, rows);
+}
+
+static void write_rows(struct sql_cache *c)
+{
+    for (int space = 0; space < SQL_SPACES; space++)
+        write_space(c, space);
+}
+
+size_t sql_cache_count_unwritten(const struct sql_cache *c)
+{
+    size_t n = 0;
+
+    for (int space = 0; space < SQL_SPACES; space++)
+        n += c->unwritten[space].n;
+    return n;
+}
+
+static void mark_unwritten(struct sql_cache *c, struct sql_entry *entry)
+{
+    if (!entry->is_unwritten)
+        *vector_add(c->heap, &c->unwritten[space_of(key_of(entry))]) = entry;
+    entry->is_unwritten = true;
+}
+
+/* ---- eviction ---- */
+
+/* Moves the hand by at most one round. Returns whether the cache has shrunk to `goal` bytes. */
+static bool sweep(struct sql_cache *c, size_t goal)
+{
+    for (size_t n = 0; n < c->n_buckets && heap_used(c->heap) > goal; n++)
+        for (struct sql_entry **link = bucket_of(c, c->hand++); *link;) {
+            struct sql_entry *entry = *link;
+
+            if (entry->is_used || entry->is_unsent || entry->is_unwritten) {
+                entry->is_used = false;
+                link = &entry->next;
+            } else {
+                c->is_complete[space_of(key_of(entry))] &= entry->len == 0;
+                free_entry(c, link);
+            }
+        }
+    return heap_used(c->heap) <= goal;
+}
+
+static void evict(struct sql_cache *c)
+{
+    const size_t goal = heap_used(c->heap) - heap_used(c->heap) / EVICTED_PART;
+
+    if (!sweep(c, goal)) {
+        send_rows(c);
+        write_rows(c);
+        c->has_spilled = true;
+        sweep(c, goal);
+    }
+    if (c->n_buckets > BUCKETS_MIN && c->n_entries < c->n_buckets / 4)
+        resize_table(c, c->n_buckets / 2);
+}
+
+/* Ends the life of the entry that the caller has had. */
+static void drop_absent(struct sql_cache *c)
+{
+    if (c->absent)
+        forget_if_deleted(c, c->absent);
+    c->absent = NULL;
+}
+
+static void make_room(struct sql_cache *c)
+{
+    drop_absent(c);
+    if (heap_used(c->heap) > SQL_CACHE_BYTES_MIN) {
+        if (c->round == memory.round && sql_caches_used() > memory.limit)
+            memory.round++;
+        if (c->round != memory.round)
+            evict(c);
+    }
+    c->round = memory.round;
+}
+
+void sql_cache_send(struct sql_cache *c)
+{
+    make_room(c);
+    send_rows(c);
+}
+
+void sql_cache_write(struct sql_cache *c)
+{
+    drop_absent(c);
+    write_rows(c);
+}
+
+/* ---- rows ---- */
+
+struct sql_entry *sql_cache_get(struct sql_cache *c, struct slice key)
+{
+    bool is_new;
+
+    make_room(c);
+    struct sql_entry *entry = find_or_add(c, key, &is_new);
+    if (!is_new) {
+        entry->is_used = true;
+    } else if (c->is_complete[space_of(key)]) {
+        c->absent = entry;
+    } else {
+        if (run(c, c->select, key))
+            copy_value(c, entry, column_of(c->select, 0));
+        sqlite3_reset(c->select);
+    }
+    return entry;
+}
+
+void sql_cache_set(struct sql_cache *c, struct sql_entry *entry, struct slice value)
+{
+    if (!entry->len && !value.len)
+        return;
+    if (!entry->is_unsent) {
+        c->checksum -= hash_row(key_of(entry), value_of(entry));
+        *vector_add(c->heap, &c->unsent) = entry;
+        entry->is_unsent = true;
+        entry->was_in_topic = entry->len > 0;
+    }
+    mark_unwritten(c, entry);
+    copy_value(c, entry, value);
+}
+
+void sql_cache_put(struct sql_cache *c, struct slice key, struct slice value)
+{
+    sql_cache_set(c, sql_cache_get(c, key), value);
+}
+
+/* Only the file has the rows in order. */
+bool sql_cache_next(struct sql_cache *c, struct bytes *cursor, size_t prefix, struct arena *a,
+                    struct slice *value)
+{
+    ASSERT(prefix > 0 && prefix <= cursor->len);
+    drop_absent(c);
+    write_space(c, space_of(bytes_slice(cursor)));
+    struct slice key = run(c, c->seek, bytes_slice(cursor)) ? column_of(c->seek, 0) : SLICE_NULL;
+    bool is_found = key.len >= prefix && !memcmp(key.p, cursor->p, prefix);
+    if (is_found) {
+        *value = arena_copy(a, column_of(c->seek, 1));
+        cursor->len = 0;
+        bytes_add(cursor, key.p, key.len);
+    }
+    sqlite3_reset(c->seek);
+    return is_found;
+}
+
+/* ---- opening and closing ---- */
+
+void sql_cache_open(struct sql_cache *c, sqlite3 *db, uint64_t seed)
+{
+    /* A heap of its own keeps these bytes out of other limits, such as that of a server's running statements. */
+    *c = (struct sql_cache){.root = heap_new(false), .seed = seed, .round = memory.round};
+    c->heap = heap_part(c->root);
+    heap_count_in(c->heap, &memory.used);
+    resize_table(c, BUCKETS_MIN);
+    c->select = prepare(c, db, "SELECT value FROM state WHERE key = ?");
+    c->seek = prepare(c, db, "SELECT key, value FROM state WHERE key > ? ORDER BY key");
+    c->replace = prepare(c, db, "REPLACE INTO state(key, value) VALUES (?, ?)");
+    c->remove = prepare(c, db, "DELETE FROM state WHERE key = ?");
+}
+
+void sql_cache_restore(struct sql_cache *c, struct slice key, struct slice value)
+{
+    bool is_new;
+
+    make_room(c);
+    struct sql_entry *entry = find_or_add(c, key, &is_new);
+    mark_unwritten(c, entry);
+    copy_value(c, entry, value);
+}
+
+static void keep_if_room(struct sql_cache *c, struct slice key, struct slice value)
+{
+    const size_t limit = memory.limit;
+    bool is_new;
+
+    if (heap_used(c->heap) < SQL_CACHE_BYTES_MIN / 2 || sql_caches_used() < limit - limit / EVICTED_PART)
+        copy_value(c, find_or_add(c, key, &is_new), value);
+    else
+        c->is_complete[space_of(key)] = false;
+}
+
+bool sql_cache_load(struct sql_cache *c)
+{
+    write_rows(c);
+    if (c->has_failed)
+        return false;
+
+    sqlite3_stmt *all = prepare(c, sqlite3_db_handle(c->select), "SELECT key, value FROM state ORDER BY key");
+    struct bytes last = {.heap = c->heap};
+    bool is_valid = true;
+
+    memset(c->is_complete, true, sizeof c->is_complete);
+    while (is_valid && sqlite3_step(all) == SQLITE_ROW) {
+        is_valid = sqlite3_column_type(all, 0) == SQLITE_BLOB;
+        struct slice key = column_of(all, 0), value = column_of(all, 1);
+        is_valid &= value.len > 0 && slice_cmp(bytes_slice(&last), key) < 0; /* else a search would miss it */
+        last.len = 0;
+        bytes_add(&last, key.p, key.len);
+        c->checksum += hash_row(key, value);
+        keep_if_room(c, key, value);
+    }
+    bytes_drop(&last);
+    if (sqlite3_finalize(all) != SQLITE_OK)
+        fail_in_sqlite(c, sqlite3_db_handle(c->select));
+    return is_valid && !c->has_failed;
+}
+
+void sql_cache_close(struct sql_cache *c)
+{
+    if (!c->heap)
+        return;
+    sqlite3_finalize(c->select);
+    sqlite3_finalize(c->seek);
+    sqlite3_finalize(c->replace);
+    sqlite3_finalize(c->remove);
+    for (size_t i = 0; i < c->n_buckets; i++)
+        while (c->buckets[i])
+            free_entry(c, &c->buckets[i]);
+    for (int space = 0; space < SQL_SPACES; space++)
+        vector_drop(c->heap, &c->unwritten[space]);
+    vector_drop(c->heap, &c->unsent);
+    vector_drop(c->heap, &c->pending);
+    heap_free(c->heap, c->buckets);
+    heap_drop(c->heap);
+    heap_drop(c->root);
+    *c = (struct sql_cache){0};
+}

@@ -347,7 +347,8 @@ static struct quota_spending *client_mutation_quota(struct controller *c, const 
     c->spending = (struct quota_spending){
         .bucket = quota_bucket_of(&c->buckets, r->client, &limit, c->rules->mutation_burst_s, now_ms),
         .per_second = limit.per_second,
-        .permissive = r->quota_permissive};
+        .permissive = r->quota_permissive,
+        .strict = r->quota_strict};
     return &c->spending;
 }
 

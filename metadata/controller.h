@@ -139,6 +139,7 @@ struct ctl_request {
     bool of_client;                    /* it waits behind the requests of nodes */
     int cost;                          /* the work of reading it, in units of one record */
     bool quota_permissive;             /* changes are counted, but never refused */
+    bool quota_strict;                 /* otherwise they are refused in old versions of the request too */
     struct arena *arena;               /* memory for the response */
     /* E_OK: `out` is the response. E_NOT_CONTROLLER: this node doesn't lead. E_NOMEM: the arena's allowance is exceeded. The step that
      * exceeded it writes nothing, and a transaction of earlier steps is aborted. */

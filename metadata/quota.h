@@ -63,4 +63,5 @@ struct quota_spending {
     struct quota_bucket *bucket;
     double per_second;
     bool permissive; /* nothing is refused */
+    bool strict;     /* otherwise the version of the request doesn't matter */
 };

@@ -1,7 +1,7 @@
 /* What each user holds on one node. growth.h has the rule that limits it.
  *
  * A user is the name of a principal, as for quotas. A client with a delegation token is the token's owner, and a forwarded request is
- * its client's. A connection never changes its user. All clients without a login are the user ANONYMOUS.
+ * its client's. A service may name another user who pays (metadata/payer.h). All clients without a login are the user ANONYMOUS.
  *
  * Loop:   any. Opening an account, its last release and a look at all accounts take the node's lock; all else is atomic.
  * Memory: an account exists while something refers to it: a connection, a request, or state that it pays for. All of these are

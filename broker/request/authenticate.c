@@ -192,7 +192,10 @@ struct account *request_account(const struct request *r)
 
     if (q->account)
         return q->account;
-    if (r->conn && !conn_is_unauthenticated(r->conn))
+    if (r->payer.p)
+        q->account =
+            open_account_of(r->net->node, &(struct principal){.type = SLICE("User"), .name = r->payer});
+    else if (r->conn && !conn_is_unauthenticated(r->conn))
         q->account = account_ref(conn_account(r->conn));
     else
         q->account = open_account_of(r->net->node, r->principal);
@@ -201,7 +204,7 @@ struct account *request_account(const struct request *r)
 
 uint64_t request_user_hash(const struct request *r)
 {
-    return map_hash(0, user_or_address(r->principal->name, r->peer->ip));
+    return map_hash(0, user_or_address(request_payer(r), r->peer->ip));
 }
 
 /* ---- Requests ---- */

@@ -1,6 +1,8 @@
 /* Checks with the node's authorizer what a request may do, and counts the use of client quotas. */
+#include "base/text/text.h"
 #include "broker/request/internal.h"
 #include "broker/security/quotas.h"
+#include "metadata/payer.h"
 
 static struct acl_question make_acl_question(const struct caller_identity *c, enum acl_operation op,
                                              enum acl_resource type, struct slice name)
@@ -35,6 +37,18 @@ bool caller_authorize_all(const struct caller_identity *c, enum acl_operation op
         !a || authorizer_allows(&(struct authorizer){.super_users = a->super_users}, c->net->image, &q);
 
     return audit_caller(c, is_allowed, op, type, SLICE("*"));
+}
+
+/* allow.everyone.if.no.acl.found doesn't count, or every user could evade its quotas in a cluster that has no SQL server. */
+bool caller_may_name_payer(const struct caller_identity *c)
+{
+    const struct authorizer *a = c->net->node->authorizer;
+    const struct acl_question q = make_acl_question(c, OP_WRITE, RES_TOPIC, SLICE(PAYER_RIGHT_TOPIC));
+
+    if (slice_eq(c->principal->name, principal_anonymous.name))
+        return false;
+    return !a || (authorizer_allows(&(struct authorizer){.super_users = a->super_users}, c->net->image, &q) &&
+                  caller_may(c, OP_DESCRIBE_CONFIGS, RES_CLUSTER, CLUSTER_NAME));
 }
 
 /* ---- Kafka's requests ---- */
@@ -76,18 +90,31 @@ bool authorize_topic_or_cluster(const struct request *r, enum acl_operation op, 
     return audit(r, allowed, op, RES_TOPIC, topic);
 }
 
+void request_find_payer(struct request *r)
+{
+    const size_t skip = strlen(PAYER_CLIENT_ID_PREFIX);
+
+    if (r->client_id.len <= skip || !slice_starts_with(r->client_id, PAYER_CLIENT_ID_PREFIX))
+        return;
+    const struct caller_identity c = request_caller(r);
+
+    if (caller_may_name_payer(&c))
+        r->payer = arena_copy(&r->arena, slice_of(r->client_id.p + skip, r->client_id.len - skip));
+}
+
 void request_use_quota(struct request *r, const char *name, int64_t amount)
 {
-    const struct quota_client c = {r->principal->name, r->client_id};
+    const struct quota_client c = {request_payer(r), r->client_id};
     struct node *node = r->net->node;
+    int32_t *wait_ms = r->payer.p && strcmp(name, QUOTA_PRODUCE) == 0 ? &r->payer_wait_ms : &r->throttle_ms;
     int32_t ms;
 
     if (!node->quotas || r->net->image->quotas.count == 0)
         return;
     ms = quotas_use(node->quotas, r->net->image, &c, name, (double)amount, QUOTA_COUNT,
                     loop_now(r->net->loop));
-    if (ms > r->throttle_ms)
-        r->throttle_ms = ms;
+    if (ms > *wait_ms)
+        *wait_ms = ms;
 }
 
 void request_exempt_from_quota(struct request *r)

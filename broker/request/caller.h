@@ -22,6 +22,8 @@ bool caller_authorize(const struct caller_identity *c, enum acl_operation op, en
 /* The same without the audit log. */
 bool caller_may(const struct caller_identity *c, enum acl_operation op, enum acl_resource type,
                 struct slice name);
+/* True if the caller may have other users pay for its requests (metadata/payer.h). */
+bool caller_may_name_payer(const struct caller_identity *c);
 /* caller_authorize() for all resources of a type at once. That takes a super user, or an ACL for the literal name "*". The ACLs of single
  * resources don't count, and neither does allow.everyone.if.no.acl.found. */
 bool caller_authorize_all(const struct caller_identity *c, enum acl_operation op, enum acl_resource type);

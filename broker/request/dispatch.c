@@ -122,6 +122,7 @@ bool dispatch(struct net_request *q)
     if (!request_is_allowed(r->conn, head.key))
         return refuse_before_login(q);
     admission_note_client_id(r->conn, head.client_id);
+    request_find_payer(r);
     if (err || !handler_serves_version(r->handler, head.version)) {
         if (head.key != API_ApiVersions)
             return log_and_drop_request(q, E_UNSUPPORTED_VERSION, head.key, head.version);

@@ -58,6 +58,7 @@ enum err request_run_embedded(struct request *outer, struct slice frame, const s
     q->r.peer = origin->peer;
     q->r.time_left_ms = origin->time_left_ms;
     q->r.received_at = outer->received_at;
+    request_find_payer(&q->r);
     q->r.stopwatch = outer->stopwatch;
     request_start_charging_embedded(q, outer_request);
     err = request_decode_body(q, &head);

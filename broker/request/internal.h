@@ -54,6 +54,7 @@ bool admission_admit_frame(struct conn *c);
 void admission_retry(struct timer *timer);                             /* net.retry */
 void admission_note_client_id(struct conn *c, struct slice client_id); /* for each request */
 bool budget_slot_is_cluster(const struct net *net, const struct budget_slot *a);
+void request_find_payer(struct request *r); /* once it has its principal, address and client id */
 /* Charges the request inside an Envelope to the client that sent it. Moves the Envelope's own memory to that client, too. */
 void request_start_charging_embedded(struct net_request *q, struct net_request *outer);
 void request_start_charging_local(struct net_request *q); /* charges it to the cluster */

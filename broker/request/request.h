@@ -41,6 +41,7 @@ struct request {
     int16_t version;
     int32_t correlation;
     struct slice client_id; /* may be null */
+    struct slice payer;     /* another user who pays for it (metadata/payer.h); null: none */
     struct slice frame;     /* the whole frame, header included */
     int64_t connected_at;   /* loop_now() when its connection arrived; 0: it has none */
     int64_t received_at;    /* loop_now() when the last byte arrived */
@@ -51,6 +52,8 @@ struct request {
     void *out;      /* the response, filled with defaults */
     /* The response's ThrottleTimeMs. After the response, the connection isn't read for that long (KIP-219). */
     int32_t throttle_ms;
+    /* Is reported in the same field if it is longer, but the service makes its payer wait, and the connection goes on (metadata/payer.h). */
+    int32_t payer_wait_ms;
     void (*on_close)(struct request *r); /* called if the connection closes while the handler waits */
     /* The node stops: end the wait, and respond from a later callback. */
     void (*on_shutdown)(struct request *r);
@@ -125,7 +128,12 @@ void request_resume_connection(struct request *r, int64_t busy_ns);
 enum { ELEMENTS_PER_STEP = 512 };
 typedef void (*element_fn)(struct request *r, int32_t index, void *state);
 void request_for_each(struct request *r, int32_t n, void *state, element_fn each, void (*done)(void *state));
-/* The account of its user; the common one for the broker itself. It is valid until the request ends, also on other loops. */
+/* The name of the user whose account, quotas and turns the request uses. */
+static inline struct slice request_payer(const struct request *r)
+{
+    return r->payer.p ? r->payer : r->principal->name;
+}
+/* The account of its payer; the common one for the broker itself. It is valid until the request ends, also on other loops. */
 struct account *request_account(const struct request *r);
 uint64_t request_user_hash(const struct request *r);  /* of user_or_address() */
 void request_end_without_response(struct request *r); /* no response: acks=0 */

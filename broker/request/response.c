@@ -199,9 +199,10 @@ void request_count(struct net_request *q)
 static void set_throttle_time_field(struct request *r)
 {
     const struct proto_field *f = proto_field_find(r->handler->out, "throttleTimeMs");
+    const int32_t ms = r->throttle_ms > r->payer_wait_ms ? r->throttle_ms : r->payer_wait_ms;
 
     if (f)
-        memcpy((char *)r->out + f->offset, &r->throttle_ms, sizeof(r->throttle_ms));
+        memcpy((char *)r->out + f->offset, &ms, sizeof(ms));
 }
 
 /* Splits the encoded bytes at the positions where records or pages are inserted. */
@@ -246,7 +247,7 @@ static enum err encode_response(struct net_request *q, size_t elements)
     struct proto_cuts cuts = {.arena = &r->arena, .elements = elements, .max = request_growth_left(q)};
     enum err err;
 
-    if (r->throttle_ms)
+    if (r->throttle_ms || r->payer_wait_ms)
         set_throttle_time_field(r);
     err = proto_response_frame(proto_api(r->handler->key), r->version, r->correlation, r->out, &q->encoded,
                                &cuts);

@@ -148,6 +148,17 @@ int32_t quotas_use(struct quotas *q, const struct image *i, const struct quota_c
     return is_time && delay > q->window_ms ? (int32_t)q->window_ms : delay; /* as in Kafka */
 }
 
+int32_t quotas_charge_schemas(struct quotas *q, const struct image *i, struct slice user, size_t bytes,
+                              int64_t now_ns)
+{
+    struct quota_limit limit;
+
+    if (!quota_of_client(i, &(struct quota_client){user, SLICE("")}, QUOTA_PRODUCE, &limit))
+        return 0;
+    return charge_and_get_delay_ms(q, meter_key(q, "schemas", user, SLICE_NULL), user, limit.per_second,
+                                   (double)bytes, QUOTA_COUNT, now_ns);
+}
+
 int32_t quotas_charge_connection(struct quotas *q, const struct image *i, const uint8_t ip[16],
                                  int64_t now_ns)
 {

@@ -28,6 +28,10 @@ enum quota_use {
  * in ms; 0: it has no quota, or hasn't exceeded it. now_ns: loop_now(). */
 int32_t quotas_use(struct quotas *q, const struct image *i, const struct quota_client *c, const char *name,
                    double amount, enum quota_use how, int64_t now_ns);
+/* Counts bytes that a user has the schema registry write against its producer_byte_rate, and returns how long the user must wait. They
+ * have a meter of their own, as on another broker, so that a user whose producers run at the quota can still register a schema. */
+int32_t quotas_charge_schemas(struct quotas *q, const struct image *i, struct slice user, size_t bytes,
+                              int64_t now_ns);
 /* Counts a new connection against the quota of its address. */
 int32_t quotas_charge_connection(struct quotas *q, const struct image *i, const uint8_t ip[16],
                                  int64_t now_ns);

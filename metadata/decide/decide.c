@@ -44,7 +44,7 @@ struct api_error spend_mutations(struct ctl_out *o, int strict_since, int64_t pa
 
     if (!q)
         return API_OK;
-    if (o->version >= strict_since && !q->permissive && q->bucket->tokens < 0)
+    if ((o->version >= strict_since || q->strict) && !q->permissive && q->bucket->tokens < 0)
         return api_error(o, E_THROTTLING_QUOTA_EXCEEDED, "The throttling quota has been exceeded.");
     q->bucket->tokens -= (double)partitions;
     return API_OK;

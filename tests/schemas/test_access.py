@@ -1,9 +1,11 @@
 """Who may use the registry: logins, ACLs, the audit log and the users' accounts."""
 import functools
 import http.server
+import itertools
 import json
 import re
 import threading
+import time
 
 import pytest
 
@@ -208,3 +210,45 @@ def test_a_schema_is_in_its_users_account(secured):
     assert used() > 100_000
     assert [secured.root.code("DELETE", f"/subjects/large?permanent={flag}") for flag in ("false", "true")] == [200, 200]
     assert used() == 0
+
+
+def test_only_a_service_may_name_another_payer(secured):
+    """The payer's account has the schema. With the payer's address, the request needs the rights of both users."""
+    def schema_bytes():
+        return {row["user"]: row["schemaBytes"] for row in json.loads(secured.as_admin("accounts --json").stdout)}
+
+    service = secured.add_user("service", "Write --topic paid --topic _weir-sql-", "DescribeConfigs --cluster")
+    cheat = secured.add_user("cheat", "Write --topic paid", "DescribeConfigs --cluster")
+    for user, payer in ((service, "pia"), (cheat, "victim")):
+        user.headers["Weir-For"] = f"User:{payer};"
+        number = user.register("paid", schema(doc=payer))
+    used = schema_bytes()
+    assert used["pia"] and used["cheat"] and "victim" not in used and not used.get("service")
+    for header, subject in (("User:pia;127.0.0.1", "paid"), ("User:admin;127.0.0.1", "another")):
+        service.headers["Weir-For"] = header
+        assert service.code("POST", f"/subjects/{subject}/versions", schema()) == FORBIDDEN
+    service.headers["Weir-For"] = "User:pia;127.0.0.1"
+    assert service.code("GET", f"/schemas/ids/{number}") == FORBIDDEN
+
+
+def test_changes_count_against_the_producer_quota(secured):
+    """A request beyond the quota waits; this one is refused at once, as a service's. Look-ups, deletions and other users go on."""
+    user = secured.add_user("quentin", "All --topic quota")
+    secured.as_admin("configs --alter --user quentin --add-config producer_byte_rate=1000")
+    user.headers["Weir-For"] = "User:quentin;"
+    large = (schema(doc=str(n).ljust(100_000)) for n in itertools.count())
+    until("it is refused", lambda: user.code("POST", "/subjects/quota/versions", next(large)) == 42901)
+    user.register("quota", schema(doc="0".ljust(100_000)))
+    secured.root.register("quota")
+    assert user.code("DELETE", "/subjects/quota") == 200
+
+
+@pytest.mark.soak
+def test_a_change_waits_for_the_quota(secured):
+    """The quota's windows forget the first schema after ten seconds."""
+    user = secured.add_user("wanda", "All --topic waits")
+    secured.as_admin("configs --alter --user wanda --add-config producer_byte_rate=1000")
+    began = time.monotonic()
+    for n in range(2):
+        user.register("waits", schema(doc=str(n).ljust(100_000)))
+    assert time.monotonic() - began > 9

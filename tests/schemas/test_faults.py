@@ -6,6 +6,7 @@ from harness import wire
 from harness.cluster import Cluster
 from harness.node import WEIR, Node
 from harness.process import run
+from schemas.connections import Client, schema
 from schemas.rest import Refused, Rest
 
 NOT_ENOUGH_REPLICAS = 19
@@ -23,6 +24,21 @@ def test_no_setting_deletes_schemas(tmp_path):
     assert api.register("b", '"long"') == Refused(50001)
     api.node.stop()
     assert Rest(api.node.start()).get("/schemas/ids/1") == {"schema": '"int"'}
+
+
+def test_a_flood_of_look_ups_evicts_no_id_of_another_user(tmp_path):
+    """So that id is still served while `_schemas` has no leader. Without logins, each address is a user."""
+    cluster = Cluster(tmp_path).with_registry().start()
+    node, leader, _ = cluster.nodes
+    run(WEIR, "topics", "--bootstrap-server", node.bootstrap, "--create", "--topic", "_schemas", "--replica-assignment", str(leader.id),
+        "--config", "cleanup.policy=compact")
+    bob, eve = Client(node.registry), Client(node.registry, source="127.0.0.2")
+    known = f"/schemas/ids/{bob.register('bob')}"
+    assert bob.code("GET", known) == eve.code("GET", known) == 200
+    for n in range(20):
+        assert eve.code("GET", f"/schemas/ids/{eve.register(f'eve{n}', schema(doc=str(n).ljust(900_000)))}") == 200
+    leader.kill()
+    assert bob.code("GET", known) == 200
 
 
 def test_a_leader_that_is_cut_off_denies_nothing(tmp_path):

@@ -20,7 +20,7 @@ static bool has_quotas(const struct request *r)
 
 int64_t fetch_consumer_max_bytes(const struct request *r, int64_t asked)
 {
-    const struct quota_client c = {r->principal->name, r->client_id};
+    const struct quota_client c = {request_payer(r), r->client_id};
     int64_t limit = config_int(r->net->config, C_fetch_max_bytes);
     int64_t at_once =
         has_quotas(r) ? quotas_max_amount(r->net->node->quotas, r->net->image, &c, QUOTA_FETCH) : INT64_MAX;
@@ -50,7 +50,7 @@ static bool consumer_authorize(struct request *r, const struct fetch_reader *rea
 /* A consumer that exceeds consumer_byte_rate gets no records, and waits for r->throttle_ms. */
 static bool consumer_charge(struct request *r, int64_t bytes, int64_t throttled_bytes, int64_t backlog_bytes)
 {
-    const struct quota_client c = {r->principal->name, r->client_id};
+    const struct quota_client c = {request_payer(r), r->client_id};
 
     if (r->throttle_ms == 0 && has_quotas(r) && bytes > 0)
         r->throttle_ms = quotas_use(r->net->node->quotas, r->net->image, &c, QUOTA_FETCH, (double)bytes,

@@ -259,7 +259,8 @@ static void postpone_if_overtaking(struct request *r, struct produce_batch *batc
     struct batch_view head;
 
     if (batch_head(batch->bytes, &head) ||
-        subject_cache_keeps_order(r->net->subjects, &partition, &head, batch->err == E_NOT_ENOUGH_REPLICAS) ||
+        subject_cache_keeps_order(r->net->subjects, &partition, &head, batch->err == E_NOT_ENOUGH_REPLICAS,
+                                  request_user_hash(r)) ||
         batch->err)
         return;
     produce_batch_drop(r, batch);

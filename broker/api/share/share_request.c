@@ -281,7 +281,7 @@ static void send_part_to_its_loop(struct share_request *q, struct share_part *pa
     l->operation.terms.arena = &shard->arena;
     l->operation.terms.holder = q->session.holder;
     l->operation.client =
-        (struct share_client){request_user_hash(q->r), {q->r->principal->name, q->r->client_id}};
+        (struct share_client){request_user_hash(q->r), {request_payer(q->r), q->r->client_id}};
     call_begin(q->r->net->loop, &l->wake, on_wake);
     *vector_add(&q->r->arena, &q->loops) = l;
 }

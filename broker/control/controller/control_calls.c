@@ -188,6 +188,8 @@ static void call_submit(struct control_call *call)
         call->ctl.client = &call->quota_client;
         call->ctl.quota_permissive =
             call->handler != call->request->handler; /* another request, such as Metadata, creates a topic */
+        /* An old version is only throttled on its connection, and a service opens a new one for each payer. */
+        call->ctl.quota_strict = call->request->payer.p != NULL;
     }
     if (c->leads)
         controller_tasks_before_decision(c->tasks, call);
@@ -230,7 +232,7 @@ void control_start_call(struct control_call *c)
         request_enter_phase(c->request, TIME_REMOTE);
         c->peer = *c->request->peer;
         c->principal = *c->request->principal;
-        c->quota_client = (struct quota_client){c->principal.name, c->request->client_id};
+        c->quota_client = (struct quota_client){request_payer(c->request), c->request->client_id};
         if (c->request->time_left_ms > 0 && (c->timeout_ms <= 0 || c->timeout_ms > c->request->time_left_ms))
             c->timeout_ms = c->request->time_left_ms;
     }

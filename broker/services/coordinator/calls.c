@@ -8,7 +8,7 @@
 void coordinator_call_use_quota(const struct coordinator_call *call, int64_t before_ns)
 {
     const struct serving_loop *owner = call->shard->owner;
-    const struct quota_client client = {call->calls->from->principal->name, call->request.client_id};
+    const struct quota_client client = {request_payer(call->calls->from), call->request.client_id};
 
     (void)quotas_use(owner->node->quotas, owner->image, &client, QUOTA_REQUESTS,
                      (double)(loop_spent(owner->loop) - before_ns), QUOTA_COUNT, loop_now(owner->loop));
@@ -23,6 +23,8 @@ static void run_core(struct coordinator *c, struct coordinator_call *call, struc
     c->kind->request(c->core, &call->request, now, c->fx);
     if (is_timed)
         coordinator_call_use_quota(call, before_ns);
+    if (c->kind->decided)
+        c->kind->decided(c, call);
 }
 
 /* Offset commits are refused while their log floods the disk, and the client retries. If a commit waited here instead, it could

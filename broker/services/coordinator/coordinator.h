@@ -62,6 +62,8 @@ struct coordinator_kind {
     void (*adopted)(void *shared, const struct published *old, const struct published *now); /* a new image */
     /* Runs before a request is decided. Returns true if it has taken over the call, which it must run or refuse later (calls.h). */
     bool (*defer)(struct coordinator *c, struct coordinator_call *call);
+    /* Runs after a request is decided, while its records are in c->fx. */
+    void (*decided)(struct coordinator *c, const struct coordinator_call *call);
     /* Starts one of step_effects.tasks, which is lent during the call. */
     void (*start_task)(struct coordinator *c, const void *task);
     void (*cancel_tasks)(struct coordinator *c);  /* before close() */

@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "schema/schema.h"
 
-enum { IN_FLIGHT_MAX = 64, CALL_MS = 10000, RETRY_FIRST_MS = 10, RETRY_MAX_MS = 250 };
+enum { IN_FLIGHT_MAX = 64, CALL_MS = 10000, RETRY_FIRST_MS = 10, RETRY_MAX_MS = 250, QUOTA_RETRY_MS = 1000 };
 
 static void end_call(struct registry_call *call)
 {
@@ -31,11 +31,16 @@ static void stop_waiting(struct timer *t)
     fail_call(call, SR_TIMED_OUT, "The leader of " REGISTRY_TOPIC " doesn't respond");
 }
 
-static void retry_or_fail(struct registry_call *call, const char *why)
+static bool may_retry(const struct registry_call *call, int64_t within_ms)
 {
     const struct sender *sender = call->item.sender;
 
-    if (!sender->has_stopped && loop_now(sender->net->loop) < call->give_up_at)
+    return !sender->has_stopped && loop_now(sender->net->loop) < call->began_at + within_ms * NS_PER_MS;
+}
+
+static void retry_or_fail(struct registry_call *call, const char *why)
+{
+    if (may_retry(call, call->retry_ms))
         sender_retry(&call->item, RETRY_FIRST_MS, RETRY_MAX_MS);
     else
         fail_call(call, SR_NO_LEADER, arena_printf(call->arena, "The registry isn't available: %s", why));
@@ -75,8 +80,10 @@ static void on_response(struct send_request *r)
         return;
     call->request = NULL;
     call->is_in_doubt |= err && may_have_written;
-    if (!err) {
-        ASSERT(out); /* a call that ends without a response has an error */
+    ASSERT(out || err);
+    if (!err && out->status == SR_OVER_QUOTA && may_retry(call, call->quota_wait_ms)) {
+        sender_retry(&call->item, QUOTA_RETRY_MS, QUOTA_RETRY_MS);
+    } else if (!err) {
         call->out = *out;
         arena_take(call->arena, &r->arena);
         end_call(call);
@@ -137,7 +144,7 @@ static int32_t find_coordinator_broker(struct send_item *item)
 void registry_call(struct net_loop *net, struct registry_call *call)
 {
     call->is_in_doubt = false;
-    call->give_up_at = loop_now(net->loop) + call->retry_ms * NS_PER_MS;
+    call->began_at = loop_now(net->loop);
     call->request = NULL;
     call->timer.fire = stop_waiting;
     list_init(&call->timer.link);

@@ -16,6 +16,7 @@ struct registry_call {
     int64_t retry_ms; /* how long it tries again while there is no coordinator; 0: it tries once */
     /* For GET_ID and GET_VERSION: it ends after this time, even if its request is still on the way. 0: no such limit */
     int64_t wait_max_ms;
+    int64_t quota_wait_ms; /* how long it tries again while its user is over its quota */
     void (*done)(struct registry_call *call);
     struct RegistryResponse out;
     bool is_in_doubt; /* one of its tries has failed, and may have taken effect all the same */
@@ -23,7 +24,7 @@ struct registry_call {
     struct send_item item;
     struct send_request *request; /* NULL: none is on the way */
     struct timer timer;
-    int64_t give_up_at;
+    int64_t began_at;
 };
 
 void registry_call(struct net_loop *net, struct registry_call *call);

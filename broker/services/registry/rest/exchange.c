@@ -1,14 +1,23 @@
 /* Takes a request of the REST API from its admission to its response: its rights, its calls to the coordinator, and its work in the pool. */
 #include "base/fairness/account.h"
+#include "base/text/ip.h"
 #include "broker/services/registry/rest/rest_internal.h"
 #include "metadata/acl.h"
+#include "metadata/payer.h"
 #include "proto/schema/Registry.h"
 #include <stdarg.h>
 #include <stdio.h>
 
 #define MEDIA_TYPE "application/vnd.schemaregistry.v1+json"
 
-enum { RETRY_MS = 8000, REFRESH_MS = 1000, OUTAGE_MS = 5000, CACHE_BYTES = 16 << 20, MESSAGE_MAX = 8192 };
+enum {
+    RETRY_MS = 8000,
+    QUOTA_WAIT_MS = 20000,
+    REFRESH_MS = 1000,
+    OUTAGE_MS = 5000,
+    CACHE_BYTES = 16 << 20,
+    MESSAGE_MAX = 8192
+};
 
 /* ---- the response ---- */
 
@@ -61,27 +70,23 @@ static void continue_or_refuse(struct exchange *x)
 /* ---- the cache ---- */
 
 struct cached_response {
+    struct cache_entry entry;
     struct slice key, response;
     int64_t stored_at;
 };
 
-static size_t cached_bytes(const struct cached_response *c)
+static void remove_cached(struct response_cache *cache, struct cached_response *c)
 {
-    return sizeof(*c) + 2 * sizeof(struct map_row) + c->key.len + c->response.len;
-}
-
-static void remove_cached(struct response_cache *cache, struct slice key)
-{
-    struct cached_response *c = map_remove(&cache->entries, key);
-
-    cache->bytes -= c ? cached_bytes(c) : 0;
+    fair_cache_remove(&cache->shares, &c->entry);
+    map_remove(&cache->entries, c->key);
+    heap_free(cache->entries.heap, c->response.p);
     heap_free(cache->entries.heap, c);
 }
 
 static void shrink_cache(struct response_cache *cache, size_t bytes)
 {
-    while (cache->bytes > bytes)
-        remove_cached(cache, ((struct cached_response *)map_next(&cache->entries, &(uint32_t){0}))->key);
+    for (struct cache_entry *e; (e = fair_cache_evict(&cache->shares, bytes));)
+        remove_cached(cache, container_of(e, struct cached_response, entry));
 }
 
 static struct slice encode_response(const struct RegistryResponse *out, struct arena *a)
@@ -110,7 +115,7 @@ struct slice look_up_key(struct http_request *r, int32_t skip)
 }
 
 /* A new topic of the same name has other ids. */
-static const struct cached_response *find_cached(const struct exchange *x)
+static struct cached_response *find_cached(const struct exchange *x)
 {
     const struct image_topic *topic = image_topic_by_name(x->rest->net->image, SLICE(REGISTRY_TOPIC));
     struct response_cache *cache = &x->rest->cache;
@@ -122,40 +127,48 @@ static const struct cached_response *find_cached(const struct exchange *x)
     return map_get(&cache->entries, x->cache_key);
 }
 
-static void store_response(struct exchange *x)
+/* A newer response keeps the entry of the older one, with all users who hold it. c NULL: there is none. */
+static void store_response(struct exchange *x, struct cached_response *c)
 {
-    const struct slice response = encode_response(&x->call.out, &x->call_arena);
     struct response_cache *cache = &x->rest->cache;
-    struct cached_response *c = heap_alloc(cache->entries.heap, sizeof(*c) + x->cache_key.len + response.len);
+    struct heap *heap = cache->entries.heap;
 
-    c->key = slice_copy_to(c + 1, x->cache_key);
-    c->response = slice_copy_to(c->key.p + c->key.len, response);
+    if (!c) {
+        c = heap_alloc(heap, sizeof(*c) + x->cache_key.len);
+        c->key = slice_copy_to(c + 1, x->cache_key);
+        cache_entry_init(&c->entry);
+        map_put(&cache->entries, c->key, c);
+    }
+    heap_free(heap, c->response.p);
+    c->response = heap_copy(heap, encode_response(&x->call.out, &x->call_arena));
     c->stored_at = loop_now(x->rest->net->loop);
-    map_put(&cache->entries, c->key, c);
-    cache->bytes += cached_bytes(c);
+    fair_cache_resize(&cache->shares, &c->entry,
+                      sizeof(*c) + 2 * sizeof(struct map_row) + c->key.len + c->response.len);
+    fair_cache_use(&cache->shares, &c->entry, x->call.user);
     shrink_cache(cache, CACHE_BYTES);
 }
 
-static void take_cached(struct exchange *x, const struct cached_response *c)
+static void take_cached(struct exchange *x, struct cached_response *c)
 {
     arena_reset(&x->call_arena);
     if (proto_decode(&RegistryResponse_type, 0, arena_copy(&x->call_arena, c->response), &x->call_arena,
                      &x->call.out))
         x->call.out = (struct RegistryResponse){.status = SR_STORE_FAILED,
                                                 .message = SLICE("The cached response is invalid")};
+    fair_cache_use(&x->rest->cache.shares, &c->entry, x->call.user);
+    shrink_cache(&x->rest->cache, CACHE_BYTES);
 }
 
 static void update_or_use_cache(struct exchange *x)
 {
-    const struct cached_response *c = find_cached(x);
+    struct cached_response *c = find_cached(x);
 
-    if (c && registry_gave_no_decision(&x->call.out)) {
-        take_cached(x, c);
-        return;
-    }
-    remove_cached(&x->rest->cache, x->cache_key);
     if (!x->call.out.status)
-        store_response(x);
+        store_response(x, c);
+    else if (c && registry_gave_no_decision(&x->call.out))
+        take_cached(x, c);
+    else if (c)
+        remove_cached(&x->rest->cache, c);
 }
 
 /* ---- calls and work ---- */
@@ -196,7 +209,7 @@ void exchange_call(struct exchange *x, exchange_fn then)
 
 void exchange_call_cached(struct exchange *x, int64_t fresh_ms, exchange_fn then)
 {
-    const struct cached_response *c;
+    struct cached_response *c;
 
     x->cache_key = look_up_key(x->http, x->call.in.skip);
     c = find_cached(x);
@@ -258,14 +271,20 @@ static struct slice topic_of_subject(struct slice subject)
 
 bool exchange_may_see(const struct exchange *x, struct slice subject)
 {
-    return caller_may(&x->caller, OP_DESCRIBE, RES_TOPIC, topic_of_subject(subject));
+    const struct slice topic = topic_of_subject(subject);
+
+    return caller_may(&x->caller, OP_DESCRIBE, RES_TOPIC, topic) &&
+           (!x->served.principal || caller_may(&x->served, OP_DESCRIBE, RES_TOPIC, topic));
 }
 
 bool exchange_authorize(struct exchange *x, enum acl_operation right, struct slice subject)
 {
     const struct slice name = subject.p ? topic_of_subject(subject) : CLUSTER_NAME;
+    const enum acl_resource type = subject.p ? RES_TOPIC : RES_CLUSTER;
 
-    return caller_authorize(&x->caller, right, subject.p ? RES_TOPIC : RES_CLUSTER, name) ||
+    /* The audit log names only users who have logged in here. */
+    return ((!x->served.principal || caller_may(&x->served, right, type, name)) &&
+            caller_authorize(&x->caller, right, type, name)) ||
            exchange_fail(x, SR_FORBIDDEN, "This needs the right %s on the %s %.*s", acl_operation_name(right),
                          subject.p ? "topic" : "cluster", (int)name.len, (const char *)name.p);
 }
@@ -316,6 +335,34 @@ static bool has_no_context(struct exchange *x)
            exchange_fail(x, SR_INVALID_SUBJECT, "weir has no contexts");
 }
 
+/* Reads the header of metadata/payer.h. A service doesn't wait for its payer's quota, because it has other users to serve. */
+static bool read_payer(struct exchange *x)
+{
+    struct arena *a = &x->http->arena;
+    const struct slice text = http_header(x->http, PAYER_HEADER);
+
+    if (!text.p)
+        return true;
+    const uint8_t *cut = memrchr(text.p, ';', text.len);
+    const struct slice host = cut ? slice_of(cut + 1, (size_t)(text.p + text.len - cut - 1)) : SLICE_NULL;
+    struct principal *payer = arena_alloc(a, sizeof(*payer));
+    struct addr *peer = arena_alloc(a, sizeof(*peer));
+
+    if (cut)
+        *payer = principal_split(arena_copy(a, slice_head(text, (size_t)(cut - text.p))));
+    if (payer->name.len == 0 || (host.len > 0 && !ip_parse(host, peer->ip)))
+        return exchange_fail(x, SR_BAD_REQUEST,
+                             "The header " PAYER_HEADER " must look like User:NAME;ADDRESS");
+    if (host.len > 0)
+        x->served = (struct caller_identity){.net = x->caller.net, .principal = payer, .peer = peer};
+    if (caller_may_name_payer(&x->caller)) {
+        x->call.in.user = payer->name;
+        x->call.user = map_hash(0, user_or_address(payer->name, peer->ip));
+    }
+    x->call.quota_wait_ms = 0;
+    return true;
+}
+
 static bool has_right(struct exchange *x)
 {
     return (!x->call.in.subject.p && x->route->right == OP_DESCRIBE) ||
@@ -345,6 +392,7 @@ void registry_rest_admit(struct registry_rest *rest, struct http_request *r, con
                            .call = {.arena = &x->call_arena,
                                     .user = map_hash(0, user_or_address(user->name, r->peer.ip)),
                                     .retry_ms = RETRY_MS,
+                                    .quota_wait_ms = QUOTA_WAIT_MS,
                                     .done = on_call_done},
                            .wants_serialized = asks_for_serialized(r),
                            .body.heap = heap,
@@ -353,7 +401,8 @@ void registry_rest_admit(struct registry_rest *rest, struct http_request *r, con
     proto_defaults(&RegistryRequest_type, &x->call.in);
     x->call.in.operation = (int8_t)x->route->operation;
     x->call.in.user = user->name;
-    if (read_path(x) && has_no_context(x) && is_no_form(x) && exchange_may_change(x) && has_right(x))
+    if (read_payer(x) && read_path(x) && has_no_context(x) && is_no_form(x) && exchange_may_change(x) &&
+        has_right(x))
         http_admit(r);
     else
         exchange_respond(x);
@@ -376,6 +425,7 @@ struct registry_rest *registry_rest_new(struct net_loop *net)
                                    .log = {.io = node->io, .loop = net->loop}};
     io_random(node->io, &rest->seed, sizeof(rest->seed));
     map_init(&rest->cache.entries, node->heap, rest->seed);
+    fair_cache_init(&rest->cache.shares, node->heap, rest->seed);
     return rest;
 }
 
@@ -384,6 +434,7 @@ void registry_rest_drop(struct registry_rest *rest)
     client_log_flush(&rest->log);
     shrink_cache(&rest->cache, 0);
     map_drop(&rest->cache.entries);
+    fair_cache_drop(&rest->cache.shares);
     unpacker_drop(rest->workers);
     heap_free(rest->net->node->heap, rest);
 }

@@ -1,6 +1,7 @@
 /* What the files of the REST API share. */
 #pragma once
 #include "base/compression/unpacker.h"
+#include "base/fairness/fair_cache.h"
 #include "base/text/text.h"
 #include "broker/request/caller.h"
 #include "broker/services/registry/calls/registry_calls.h"
@@ -12,8 +13,8 @@ typedef struct RegistryResponse_Entry registry_entry;
 
 /* The coordinator's responses for ids. An id never means another schema, so no response is too old to be right. */
 struct response_cache {
-    struct map entries; /* a look-up → its response; the least recently stored first */
-    size_t bytes;
+    struct map entries; /* a look-up → its response */
+    struct fair_cache shares;
     struct uuid topic_id;
     int64_t outage_until; /* the coordinator has just failed, so until then nobody waits for what is cached */
     int64_t deleted_at;   /* of the last deletion through this broker. No older response is fresh */
@@ -45,6 +46,8 @@ struct exchange {
     struct http_request *http;
     const struct rest_route *route;
     struct caller_identity caller;
+    /* The user for whom a service sends the request, and whose rights it needs too. principal NULL: there is none. */
+    struct caller_identity served;
     struct registry_call call;
     struct arena call_arena; /* has only the last response */
     struct unpack_job job;

@@ -18,6 +18,10 @@ static bool may_write_topic(struct registry_step *s)
             s, SR_NOT_PERMITTED,
             "Another registry has written the topic " REGISTRY_TOPIC
             " last, so weir only reads it. Stop that registry, and run `weir schemas take-over`");
+    if (s->reg->is_over_quota && s->in->operation != REGISTRY_DELETE)
+        return step_refuse(
+            s, SR_OVER_QUOTA,
+            "This user has changed more bytes of schemas than its producer_byte_rate allows. Try again");
     return true;
 }
 

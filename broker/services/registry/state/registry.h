@@ -100,6 +100,7 @@ enum registry_status {
     SR_OTHER_ID = 42207,
     SR_INVALID_SUBJECT = 42208,
     SR_TOO_LARGE = 42209,
+    SR_OVER_QUOTA = 42901,
     SR_STORE_FAILED = 50001,
     SR_TIMED_OUT = 50002,
     SR_NO_LEADER = 50004,
@@ -116,6 +117,8 @@ void registry_close(void *core, enum err err, struct step_effects *fx);
 int32_t registry_last_id(const struct registry *reg);
 bool registry_owns_topic(const struct registry *reg);                /* its last record is weir's */
 void registry_set_records_expire(struct registry *reg, bool expire); /* if they do, it writes none */
+/* If the user of the next request is, only its deletions may write. */
+void registry_set_over_quota(struct registry *reg, bool is_over_quota);
 
 /* ---- the words and the JSON that records and the REST API share (words.c) ---- */
 

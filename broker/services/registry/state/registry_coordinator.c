@@ -1,4 +1,5 @@
 #include "broker/services/registry/state/registry_coordinator.h"
+#include "broker/security/quotas.h"
 #include "broker/services/coordinator/calls.h"
 #include "config/topic_config.h"
 #include "proto/schema/Registry.h"
@@ -47,9 +48,29 @@ static bool may_have_successor(struct coordinator *c)
            !partition_confirm_end(all, p, partition_end(p) + 1, CONFIRMATION_MS);
 }
 
+/* Returns true if the request's user is over its quota. */
+static bool use_quota(const struct coordinator *c, const struct RegistryRequest *in, size_t bytes)
+{
+    const struct serving_loop *owner = c->owner;
+
+    return in->user.p && owner->node->quotas &&
+           quotas_charge_schemas(owner->node->quotas, owner->image, in->user, bytes, loop_now(owner->loop)) >
+               0;
+}
+
+static void charge_records(struct coordinator *c, const struct coordinator_call *call)
+{
+    size_t bytes = 0;
+
+    for (int i = 0; i < c->fx->records.n; i++)
+        bytes += c->fx->records.v[i].key.len + c->fx->records.v[i].value.len;
+    (void)use_quota(c, call->request.in, bytes);
+}
+
 static bool prepare_or_refuse(struct coordinator *c, struct coordinator_call *call)
 {
     registry_set_records_expire(c->core, registry_topic_asks_for_deletion(c->owner->config, c->owner->image));
+    registry_set_over_quota(c->core, use_quota(c, call->request.in, 0));
     if (!denies_ids(c->core, call->request.in) || !may_have_successor(c))
         return false;
     coordinator_call_return(call, E_COORDINATOR_NOT_AVAILABLE);
@@ -71,4 +92,5 @@ const struct coordinator_kind registry_coordinator = {
     .close = registry_close,
 
     .defer = prepare_or_refuse,
+    .decided = charge_records,
 };

@@ -90,7 +90,7 @@ struct registry {
     struct list referring;
     struct last_ids last_ids;
     enum topic_owner owner;
-    bool records_expire;
+    bool records_expire, is_over_quota;
     uint64_t n_requests;
     struct arena scratch; /* for one record */
 };

@@ -245,6 +245,11 @@ void registry_set_records_expire(struct registry *reg, bool expire)
     reg->records_expire = expire;
 }
 
+void registry_set_over_quota(struct registry *reg, bool is_over_quota)
+{
+    reg->is_over_quota = is_over_quota;
+}
+
 static void empty_subject(struct registry *reg, struct subject *s)
 {
     while (s->versions.n > 0)

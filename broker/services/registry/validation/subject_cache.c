@@ -1,5 +1,6 @@
 #include "broker/services/registry/validation/subject_cache.h"
 #include "base/check.h"
+#include "base/fairness/fair_cache.h"
 #include "broker/services/registry/calls/registry_calls.h"
 #include "proto/order.h"
 #include "proto/schema/Registry.h"
@@ -19,9 +20,9 @@ struct id_list {
 
 struct cached_subject {
     struct subject_cache *cache;
-    int refs;             /* its uses, and its call */
-    struct list link;     /* in subject_cache.unused, without refs */
-    struct id_list *list; /* NULL: it has no ids */
+    int refs;                 /* its uses, and its call */
+    struct cache_entry entry; /* the subject is freed when it has no refs, and no user holds it */
+    struct id_list *list;     /* NULL: it has no ids */
     int64_t asked_at, trusted_until;
     enum { NOT_ASKING, ASKING, OVERDUE } state;
     struct timer timer; /* while ASKING, for when that is overdue; otherwise for the next call */
@@ -35,10 +36,10 @@ struct subject_cache {
     struct net_loop *net;
     struct heap *heap;
     struct map subjects;
-    struct list unused; /* the first one is evicted first */
-    size_t unused_bytes;
+    struct fair_cache shares;
     bool has_stopped;
     struct map postponed; /* struct postponed_batch, the oldest first */
+    struct fair_cache postponed_shares;
 };
 
 static const char IS_OVERDUE[] =
@@ -64,41 +65,35 @@ static void replace_ids(struct cached_subject *s, const int32_t *v, int32_t n)
     qsort(s->list->v, (size_t)n, sizeof(*v), compare_int32s);
 }
 
-static size_t subject_bytes(const struct cached_subject *s)
+static void update_size(struct cached_subject *s)
 {
-    return sizeof(*s) + 2 * sizeof(struct map_row) + s->call.in.subject.len +
-           (s->list ? (size_t)s->list->n * sizeof(int32_t) : 0);
+    fair_cache_resize(&s->cache->shares, &s->entry,
+                      sizeof(*s) + 2 * sizeof(struct map_row) + s->call.in.subject.len +
+                          (s->list ? (size_t)s->list->n * sizeof(int32_t) : 0));
 }
 
-static void subject_ref(struct cached_subject *s)
+static void free_if_unwanted(struct cached_subject *s)
 {
-    if (!list_empty(&s->link))
-        s->cache->unused_bytes -= subject_bytes(s);
-    list_remove(&s->link);
-    s->refs++;
+    struct subject_cache *c = s->cache;
+
+    if (s->refs > 0 || cache_entry_is_held(&s->entry))
+        return;
+    map_remove(&c->subjects, s->call.in.subject);
+    id_list_unref(c->heap, s->list);
+    heap_free(c->heap, s);
 }
 
 static void evict_down_to(struct subject_cache *c, size_t bytes)
 {
-    while (c->unused_bytes > bytes) {
-        struct cached_subject *s = container_of(c->unused.next, struct cached_subject, link);
-
-        subject_ref(s);
-        map_remove(&c->subjects, s->call.in.subject);
-        id_list_unref(c->heap, s->list);
-        heap_free(c->heap, s);
-    }
+    for (struct cache_entry *e; (e = fair_cache_evict(&c->shares, bytes));)
+        free_if_unwanted(container_of(e, struct cached_subject, entry));
 }
 
 static void subject_unref(struct cached_subject *s)
 {
-    struct subject_cache *c = s->cache;
-
-    if (--s->refs > 0)
-        return;
-    evict_down_to(c, SUBJECT_CACHE_BYTES); /* not this one, or a full cache would forget when it has asked */
-    (s->list ? list_add : list_add_first)(&c->unused, &s->link);
-    c->unused_bytes += subject_bytes(s);
+    evict_down_to(s->cache, SUBJECT_CACHE_BYTES);
+    s->refs--;
+    free_if_unwanted(s);
 }
 
 /* ---- asking the registry ---- */
@@ -129,7 +124,7 @@ static void ask_registry(struct cached_subject *s)
 {
     struct net_loop *net = s->cache->net;
 
-    subject_ref(s);
+    s->refs++;
     s->state = ASKING;
     s->asked_at = loop_now(net->loop);
     list_take(&s->awaiting_this_call, &s->awaiting_next_call);
@@ -172,6 +167,7 @@ static void on_call_done(struct registry_call *call)
 
     if (!problem)
         replace_ids(s, call->out.ids.v, call->out.ids.n);
+    update_size(s);
     s->trusted_until = (problem ? loop_now(s->cache->net->loop) : s->asked_at) + SUBJECT_TRUST_MS * NS_PER_MS;
     s->state = NOT_ASKING;
     timer_stop(&s->timer);
@@ -195,7 +191,7 @@ static struct cached_subject *find_or_add_subject(struct subject_cache *c, struc
                                  .trusted_until = INT64_MIN,
                                  .timer.fire = on_timer,
                                  .call = {.arena = &s->arena, .retry_ms = RETRY_MS, .done = on_call_done}};
-    list_init(&s->link);
+    cache_entry_init(&s->entry);
     list_init(&s->timer.link);
     list_init(&s->awaiting_this_call);
     list_init(&s->awaiting_next_call);
@@ -203,6 +199,7 @@ static struct cached_subject *find_or_add_subject(struct subject_cache *c, struc
     s->call.in.operation = REGISTRY_LIST_IDS;
     s->call.in.subject = slice_copy_to(s->name, name);
     map_put(&c->subjects, s->call.in.subject, s);
+    update_size(s);
     return s;
 }
 
@@ -224,7 +221,8 @@ struct subject_use *subject_use_begin(struct subject_cache *c, struct slice topi
     const int64_t now = loop_now(c->net->loop);
 
     *use = (struct subject_use){.ids.subject = s->name, .subject = s, .arena = a};
-    subject_ref(s);
+    s->refs++;
+    fair_cache_use(&c->shares, &s->entry, user);
     s->call.user = user;
     if (now >= s->trusted_until && s->state != OVERDUE)
         return use;
@@ -249,7 +247,7 @@ void subject_use_end(struct subject_use *use)
 
 /* ---- first batches that were postponed ---- */
 
-enum { POSTPONED_MAX = 10000, POSTPONED_MS = 30000 /* by then the producer has given the batch up */ };
+enum { POSTPONED_BYTES = 4 << 20, POSTPONED_MS = 30000 /* by then the producer has given the batch up */ };
 
 struct postponed_batch {
     struct {
@@ -257,33 +255,52 @@ struct postponed_batch {
         int64_t partition, producer_id;
     } key;
     int64_t expires_at;
+    struct cache_entry entry;
 };
 
-static void forget_postponed(struct map *all, int64_t now)
+static void remove_postponed(struct subject_cache *c, struct postponed_batch *b)
 {
-    const struct postponed_batch *b;
+    fair_cache_remove(&c->postponed_shares, &b->entry);
+    heap_free(c->heap, map_remove(&c->postponed, slice_of(&b->key, sizeof(b->key))));
+}
 
-    while ((b = map_next(all, &(uint32_t){0})) && (b->expires_at <= now || all->count > POSTPONED_MAX))
-        heap_free(all->heap, map_remove(all, slice_of(&b->key, sizeof(b->key))));
+static void forget_postponed(struct subject_cache *c, int64_t now)
+{
+    for (struct postponed_batch *b; (b = map_next(&c->postponed, &(uint32_t){0})) && b->expires_at <= now;)
+        remove_postponed(c, b);
+    for (struct cache_entry *e; (e = fair_cache_evict(&c->postponed_shares, POSTPONED_BYTES));)
+        remove_postponed(c, container_of(e, struct postponed_batch, entry));
+}
+
+static void add_postponed(struct subject_cache *c, const struct postponed_batch *model, uint64_t user)
+{
+    struct postponed_batch *b = heap_alloc(c->heap, sizeof(*b));
+
+    *b = *model;
+    map_put(&c->postponed, slice_of(&b->key, sizeof(b->key)), b);
+    cache_entry_init(&b->entry);
+    fair_cache_resize(&c->postponed_shares, &b->entry, sizeof(*b) + 2 * sizeof(struct map_row));
+    fair_cache_use(&c->postponed_shares, &b->entry, user);
 }
 
 bool subject_cache_keeps_order(struct subject_cache *c, const struct partition_id *partition,
-                               const struct batch_view *head, bool is_postponed)
+                               const struct batch_view *head, bool is_postponed, uint64_t user)
 {
     const int64_t now = loop_now(c->net->loop);
-    const struct postponed_batch b = {{partition->topic_id, partition->index, head->producer_id},
-                                      now + POSTPONED_MS * NS_PER_MS};
-    struct map *all = &c->postponed;
+    const struct postponed_batch b = {.key = {partition->topic_id, partition->index, head->producer_id},
+                                      .expires_at = now + POSTPONED_MS * NS_PER_MS};
 
-    forget_postponed(all, now);
+    forget_postponed(c, now);
+
+    struct postponed_batch *first =
+        c->postponed.count > 0 ? map_get(&c->postponed, slice_of(&b.key, sizeof(b.key))) : NULL;
+
     if (head->base_sequence != 0)
-        return all->count == 0 || !map_get(all, slice_of(&b.key, sizeof(b.key)));
-    heap_free(all->heap, map_remove(all, slice_of(&b.key, sizeof(b.key))));
-    if (is_postponed && head->producer_id >= 0) {
-        void *copy = heap_copy(all->heap, slice_of(&b, sizeof(b))).p;
-
-        map_put(all, slice_of(copy, sizeof(b.key)), copy);
-    }
+        return !first;
+    if (first)
+        remove_postponed(c, first);
+    if (is_postponed && head->producer_id >= 0)
+        add_postponed(c, &b, user);
     return true;
 }
 
@@ -297,8 +314,9 @@ struct subject_cache *subject_cache_new(struct net_loop *net)
     io_random(net->node->io, &seed, sizeof(seed));
     *c = (struct subject_cache){.net = net, .heap = net->node->heap};
     map_init(&c->subjects, c->heap, seed);
-    list_init(&c->unused);
-    map_init(&c->postponed, net->node->heap, seed);
+    fair_cache_init(&c->shares, c->heap, seed);
+    map_init(&c->postponed, c->heap, seed);
+    fair_cache_init(&c->postponed_shares, c->heap, seed);
     return c;
 }
 
@@ -315,10 +333,12 @@ void subject_cache_stop(struct subject_cache *c, struct msg *call)
 
 void subject_cache_drop(struct subject_cache *c)
 {
-    forget_postponed(&c->postponed, INT64_MAX);
+    forget_postponed(c, INT64_MAX);
+    fair_cache_drop(&c->postponed_shares);
     map_drop(&c->postponed);
     evict_down_to(c, 0);
     ASSERT(c->subjects.count == 0);
     map_drop(&c->subjects);
+    fair_cache_drop(&c->shares);
     heap_free(c->heap, c);
 }

@@ -2,7 +2,8 @@
  * adds nothing to the cache.
  *
  * Loop:   each loop with connections has its own cache. Any thread may read `ids` of a use, except during subject_refresh().
- * Memory: about SUBJECT_CACHE_BYTES, besides the subjects that are in use. Those without ids go first, then the least recently used.
+ * Memory: about SUBJECT_CACHE_BYTES, besides the subjects that are in use. The user who has the most loses its least recently
+ *         used subject (base/fairness/fair_cache.h).
  * Always: 1. the registry is asked for a subject at most once in SUBJECT_ASK_GAP_MS, not counting retries while it isn't available
  *         2. ids are trusted for SUBJECT_TRUST_MS, and beyond that only while the registry doesn't answer
  *         3. a refresh without a problem gives what the registry had at some time after subject_refresh() */
@@ -25,7 +26,7 @@ struct subject_use {
     struct msg *refreshed;
 };
 
-/* The use and its texts lie in `a`. Calls to the registry take the turns of `user`. */
+/* The use and its texts lie in `a`. The subject counts for `user`, and calls to the registry take its turns. */
 struct subject_use *subject_use_begin(struct subject_cache *c, struct slice topic, enum record_field field,
                                       uint64_t user, struct arena *a);
 void subject_refresh(struct subject_use *use, struct msg *call); /* returns `call` within about two seconds */
@@ -34,7 +35,7 @@ void subject_use_end(struct subject_use *use);                   /* not during a
 /* A log takes any batch as the first of a new producer. So if that batch was postponed for want of a registry, the later ones must not
  * overtake it. Call this for each batch, in order. False: postpone this one too. */
 bool subject_cache_keeps_order(struct subject_cache *c, const struct partition_id *partition,
-                               const struct batch_view *head, bool is_postponed);
+                               const struct batch_view *head, bool is_postponed, uint64_t user);
 
 struct subject_cache *subject_cache_new(struct net_loop *net);
 void subject_cache_stop(struct subject_cache *c, struct msg *call);

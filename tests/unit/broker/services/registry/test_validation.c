@@ -473,7 +473,7 @@ static void fill_cache(struct loop *loop, void *arg)
     loop_post(f->net->loop, &f->msg, use_many_subjects);
 }
 
-/* Subjects without schemas fill the cache only up to its limit, and evict no known ids. */
+/* One user's subjects fill the cache only up to its limit, and evict no ids of another user. */
 TEST(schema_validation, the_cache_is_bounded)
 {
     struct world *w = world_new();

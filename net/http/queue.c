@@ -56,7 +56,7 @@ static void close_if_slow(struct timer *timer)
     const struct queue_user *next = find_next_user(t->queue);
 
     t->slow_ms += SAMPLE_MS;
-    if (t->slow_ms >= HTTP_SLOW_MS && next && next->n_turns == 0)
+    if (t->slow_ms >= HTTP_SLOW_MS && next && (next->n_turns == 0 || t->queue->mixes_clients))
         http_abort(t->request);
 }
 
@@ -91,6 +91,8 @@ static void on_timer(struct timer *timer)
         refuse_turn(t);
     else if (t->user)
         begin_turn(t);
+    else if (t->refuse)
+        t->refuse(t);
     else
         http_respond_text(t->request, 503, "Too many requests are waiting. Try again.\n");
 }
@@ -139,6 +141,15 @@ void http_turn_end(struct http_turn *t)
         end_wait(container_of(u->waiting.next, struct http_turn, link));
         map_put(&q->users, u->name, map_remove(&q->users, u->name));
     }
+}
+
+void http_turn_cancel(struct http_turn *t)
+{
+    if (!list_empty(&t->link))
+        refuse_turn(t);
+    if (t->user)
+        http_turn_end(t);
+    timer_stop(&t->timer);
 }
 
 void http_queue_init(struct http_queue *q, struct io *io, struct loop *loop, int turns, int waiting_max)

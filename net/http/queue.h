@@ -18,11 +18,14 @@ struct http_queue {
     int free_turns, free_places;
     struct map users; /* that have a turn or wait; the least recently served first */
     bool has_stopped;
+    bool
+        mixes_clients; /* a user is an address, perhaps a proxy's. Then rule 4 applies while any request waits. Set it after init */
 };
 
 struct http_turn {
     struct http_request *request;
-    void (*begin)(struct http_turn *turn); /* http_turn_end() must follow */
+    void (*begin)(struct http_turn *turn);  /* http_turn_end() must follow */
+    void (*refuse)(struct http_turn *turn); /* takes the place of the 503; NULL: none */
     /* ---- queue.c's own ---- */
     struct http_queue *queue;
     struct queue_user *user; /* NULL: it is refused */
@@ -38,4 +41,5 @@ void http_queue_drop(struct http_queue *q); /* after the last request */
 /* Either refuses the request or calls `begin`, perhaps inside this call. */
 void http_queue_add(struct http_queue *q, struct slice user, struct http_turn *turn);
 bool http_queue_has_user(const struct http_queue *q, struct slice user); /* it has a turn, or waits */
-void http_turn_end(struct http_turn *turn);                              /* calls nothing back */
+void http_turn_cancel(struct http_turn *turn); /* before `begin` or `refuse`; neither follows */
+void http_turn_end(struct http_turn *turn);    /* calls nothing back */

@@ -105,3 +105,18 @@ struct sql_writer *sql_writer_open(struct sql_cluster *c, const char *transactio
 {
     return sql_writer_open_limited(c, transactional_id, SQL_BATCH_BYTES, e);
 }
+
+/* It waits only once, or a persistent query that keeps its creator at the quota would stop all statements of that user. */
+bool sql_cluster_await_quota(struct sql_cluster *c, struct sql_error *e)
+{
+    enum { WAIT_MAX_MS = 30000 };
+    const int64_t wait_ms = sql_cluster_quota_wait_ms(c);
+
+    if (wait_ms <= WAIT_MAX_MS)
+        return wait_ms == 0 || sql_cluster_sleep_until(c, sql_cluster_monotonic_ms(c) + wait_ms) ||
+               sql_fail_interrupted(e);
+    sql_fail(e, "you have written more than your quota producer_byte_rate allows; try again in %lld s",
+             (long long)(wait_ms / 1000 + 1));
+    e->retriable = true;
+    return false;
+}

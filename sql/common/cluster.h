@@ -24,6 +24,22 @@ void sql_cluster_close_fork(struct sql_cluster *fork); /* NULL is fine */
 /* Interrupts one handle and wakes it, or lets it work again. Any thread may call this. */
 void sql_cluster_set_interrupted(struct sql_cluster *c, bool is_interrupted);
 
+/* ---- a server's work for its callers ---- */
+
+struct sql_identity {
+    const char *principal; /* such as User:alice */
+    const char *host;      /* an IP address; NULL: it isn't known */
+};
+/* From now on, that user pays for the topics and schemas that the handle creates, and for the records of the readers and writers that it
+ * opens: they count in that user's account and quotas (metadata/payer.h). Only reading the service's own topics stays the server's cost.
+ * With a host, the registry also allows only what that user may do. No principal: the server pays. The texts are copied. */
+void sql_cluster_work_for(struct sql_cluster *c, struct sql_identity who);
+/* How long that user must write nothing, because the writers of any handle have exceeded its producer_byte_rate. No writer waits by itself,
+ * so a quota never ends a transaction. */
+int64_t sql_cluster_quota_wait_ms(struct sql_cluster *c);
+/* Waits that long, but fails at once if it is more than 30 s. */
+bool sql_cluster_await_quota(struct sql_cluster *c, struct sql_error *e);
+
 /* ---- topics ---- */
 
 struct sql_topic {

@@ -17,7 +17,9 @@ struct sql_once {
     struct sql_cluster *cluster;
     struct sql_resolver *resolver;
     struct sql_output *output;
-    struct sql_table_cache *cache; /* NULL: none */
+    struct sql_table_cache *cache;                        /* NULL: none */
+    bool (*before_scan)(void *user, struct sql_error *e); /* as in struct sql_options */
+    void *user;
 };
 bool sql_once_run(const struct sql_once *o, const struct sql_select *select, struct sql_error *e);
 /* False if it reads only the pseudo columns of one source. */

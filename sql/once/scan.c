@@ -280,6 +280,8 @@ bool once_scans_begin(struct once_query *q)
 
     if (begin_from_cache(q))
         return true;
+    if (q->topics.n > 0 && q->o->before_scan && once_goes_on(q) && !q->o->before_scan(q->o->user, &e))
+        return once_database_fail(&q->database, &e);
     for (int i = 0; once_tick(q) && i < q->topics.n; i++)
         if (!begin_topic(q, q->topics.v[i], &e))
             return once_database_fail(&q->database, &e);

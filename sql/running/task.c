@@ -720,8 +720,7 @@ enum sql_step sql_task_hold(struct sql_task *t, const char *awaited, struct sql_
     if (now_ms(t) - t->run->stepped_ms < QUIET_HOLD_MS)
         sql_task_report(t, SQL_QUERY_RUNNING, NULL);
     else
-        sql_task_report(t, SQL_QUERY_PAUSED,
-                        arena_printf(&t->scratch, "it waits for %s to catch up", awaited));
+        sql_task_report(t, SQL_QUERY_PAUSED, arena_printf(&t->scratch, "it waits for %s", awaited));
     return end_step(t, SQL_STEP_IDLE);
 }
 

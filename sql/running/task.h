@@ -22,7 +22,7 @@ struct sql_task *sql_task_new(const struct sql_runner *r, const struct sql_defin
                               const struct sql_task_options *options);
 bool sql_task_start(struct sql_task *t, struct sql_error *e); /* stop it after an error, too */
 void sql_task_stop(struct sql_task *t);                       /* discards what isn't committed */
-/* Takes the place of a step while the task must wait for the query `awaited`. It commits, and reads nothing. A long wait is reported as a
+/* Takes the place of a step while the task must wait. `awaited` completes "it waits for". It commits, and reads nothing. A long wait is reported as a
  * pause. */
 enum sql_step sql_task_hold(struct sql_task *t, const char *awaited, struct sql_error *e);
 /* Call it after SQL_STEP_IDLE. When it returns, readers can see all results. */

@@ -120,7 +120,8 @@ static bool run_statement(struct script *s, struct slice text, struct sql_error 
     s->has_query = x.statement->kind == SQL_STATEMENT_QUERY || x.statement->kind == SQL_STATEMENT_PRINT;
     if (s->has_query)
         return sql_fail(e, "send SELECT and PRINT to /query or /query-stream");
-    if (!sql_engine_execute(job->engine, x.arena, x.statement, &s->output, &outcome, e))
+    if (!sql_job_allow_statement(job, x.statement, e) ||
+        !sql_engine_execute(job->engine, x.arena, x.statement, &s->output, &outcome, e))
         return false;
     if (names_queries(&outcome) &&
         !sql_status_read(job->cluster, x.arena, job->shared->engine.service_id, &x.reports, e))

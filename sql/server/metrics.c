@@ -39,14 +39,18 @@ static void write_line(struct sql_job *job, const struct metric *m, const char *
     prometheus_write_value(&job->out, (double)value);
 }
 
+/* The id of a query names its sink. Only the catalog has the sink's topic. */
 static bool may_see(struct sql_job *job, const struct sql_report *report)
 {
+    const struct sql_stored_query *query =
+        sql_catalog_find_query(sql_engine_catalog(job->engine), report->id);
     struct sql_error ignored;
     bool may = report->inputs.n > 0 || sql_job_has_right(job, SQL_RIGHT_ADMIN, NULL, &ignored);
 
     for (int i = 0; i < report->inputs.n; i++)
         may = may && sql_job_has_right(job, SQL_RIGHT_DESCRIBE, report->inputs.v[i].topic, &ignored);
-    return may;
+    return may &&
+           (!query || sql_job_has_right(job, SQL_RIGHT_DESCRIBE, query->definition->sink->topic, &ignored));
 }
 
 void sql_rest_metrics(struct sql_job *job)
@@ -54,7 +58,9 @@ void sql_rest_metrics(struct sql_job *job)
     struct sql_reports all = {0};
     struct sql_error e;
 
-    if (!sql_status_read(job->cluster, &job->arena, job->shared->engine.service_id, &all, &e)) {
+    if (!sql_status_read(job->cluster, &job->arena, job->shared->engine.service_id, &all, &e) ||
+        (sql_rights_have_acls(job->shared->rights) &&
+         !sql_catalog_refresh(sql_engine_catalog(job->engine), &e) && !e.is_denied)) {
         sql_rest_fail(job, (struct sql_rest_error){SQL_REST_UNAVAILABLE, .message = e.message});
         return;
     }

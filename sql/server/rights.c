@@ -48,9 +48,13 @@ static bool check_snapshot(const struct snapshot *s, int64_t now_ms, struct sql_
 static bool check_right(const struct snapshot *s, struct sql_identity who, enum sql_right right,
                         const char *topic, struct sql_error *e)
 {
-    static const enum acl_operation operations[] = {
-        [SQL_RIGHT_DESCRIBE] = OP_DESCRIBE, [SQL_RIGHT_READ] = OP_READ,     [SQL_RIGHT_WRITE] = OP_WRITE,
-        [SQL_RIGHT_CREATE] = OP_CREATE,     [SQL_RIGHT_DELETE] = OP_DELETE, [SQL_RIGHT_ADMIN] = OP_ALTER};
+    static const enum acl_operation operations[] = {[SQL_RIGHT_DESCRIBE] = OP_DESCRIBE,
+                                                    [SQL_RIGHT_READ] = OP_READ,
+                                                    [SQL_RIGHT_WRITE] = OP_WRITE,
+                                                    [SQL_RIGHT_CREATE] = OP_CREATE,
+                                                    [SQL_RIGHT_DELETE] = OP_DELETE,
+                                                    [SQL_RIGHT_ADMIN] = OP_ALTER,
+                                                    [SQL_RIGHT_DESCRIBE_CONFIGS] = OP_DESCRIBE_CONFIGS};
     uint8_t ip[IP_BYTES];
     const struct acl_question q = {.who = principal_split(SLICE(who.principal)),
                                    .ip = who.host && ip_parse(SLICE(who.host), ip) ? ip : NULL,

@@ -10,11 +10,6 @@
 
 enum { SQL_RIGHTS_MAX_AGE_MS = 30000 };
 
-struct sql_identity {
-    const char *principal;
-    const char *host; /* an IP address; NULL: only denials for all hosts count */
-};
-
 struct sql_rights;
 /* `servers` are their principals, as in "User:a;User:b". `prefix` begins the names of the service's topics. Both are borrowed. */
 struct sql_rights *sql_rights_new(struct heap *heap, const char *servers, const char *prefix);
@@ -29,7 +24,8 @@ struct sql_access_rules {
 bool sql_rights_update(struct sql_rights *r, const struct sql_access_rules *rules, int64_t now_ms,
                        struct sql_error *e);
 
-/* An error either is `is_denied`, or is `retriable` because nothing is allowed now. An admin has ALTER on the cluster. */
+/* An error either is `is_denied`, or is `retriable` because nothing is allowed now. An admin has ALTER on the cluster. Without
+ * a host, only denials for all hosts count. */
 bool sql_rights_check(struct sql_rights *r, struct sql_identity who, enum sql_right right, const char *topic,
                       int64_t now_ms, struct sql_error *e);
 bool sql_rights_are_known(struct sql_rights *r, int64_t now_ms, struct sql_error *e);

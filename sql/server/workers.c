@@ -8,25 +8,27 @@
 #include <inttypes.h>
 #include <pthread.h>
 #include <semaphore.h>
+#include <time.h>
 
 enum {
-    WORKERS_MAX = 2 * SQL_TURNS + SQL_ENDLESS_MAX, /* an interrupted job outlasts its turn a little */
+    /* An interrupted job outlasts its turn a little, and a long one has a worker while it waits. */
+    WORKERS_MAX = 3 * SQL_TURNS + SQL_WAITING_MAX + SQL_ENDLESS_MAX,
     IDLE_MAX = 16,
     STACK_BYTES = 8 << 20,
     STALL_MS = 60000,
     BUSY_BYTES_MAX = 1 << 30,
-    MEMORY_CHECK_MS = 20,
+    LIMITS_CHECK_MS = 20,
 };
 
 struct sql_workers {
     struct io *io;
     struct loop *loop;
     const struct sql_shared *shared;
-    struct http_queue turns;
+    struct http_queue turns, long_turns;
     struct list idle; /* the most recently used first, because its catalog is fresh */
     struct list busy;
     int n_workers, n_idle;
-    struct timer memory_check; /* while a worker is busy */
+    struct timer limits_check; /* while a worker is busy */
     struct msg *stopped;
 };
 
@@ -48,17 +50,27 @@ struct job {
     const struct sql_handler *handler;
     struct worker *worker;        /* NULL: the handler doesn't run */
     struct http_request *request; /* NULL: it has ended */
-    atomic_bool has_lost_client, is_too_large;
+    atomic_bool has_lost_client, is_too_large, has_timed_out;
     /* The loop's. */
     struct http_turn *turn; /* NULL: it is given back */
-    bool is_endless, has_piece;
+    struct http_turn long_turn;
+    enum {
+        JOB_SHORT,
+        JOB_WAITING,
+        JOB_REFUSED,
+        JOB_LONG,
+        JOB_ENDLESS
+    } kind; /* it changes only while the worker sleeps */
+    bool has_piece;
+    int64_t began_at;
     struct http_body body;
     struct timer stall;
     /* The worker's. */
     struct sql_caller caller;
     char host[IP_TEXT_MAX];
     VECTOR(const char *) read_topics;
-    struct sql_error lost_right;
+    struct sql_error reason; /* for which the worker has interrupted itself */
+    int64_t first_statement_ms, began_computing_ms;
     const char *id_to_close; /* the loop clears it if there is such a job */
 };
 
@@ -83,6 +95,15 @@ static void free_job(struct job *j)
     heap_free(j->public.shared->heap, j);
 }
 
+static void refuse_long_turn(struct http_turn *turn)
+{
+    struct job *j = container_of(turn, struct job, long_turn);
+
+    ASSERT(j->kind == JOB_WAITING);
+    j->kind = JOB_REFUSED;
+    wake_worker(j->worker);
+}
+
 static void on_client_gone(struct http_request *r)
 {
     struct job *j = r->state;
@@ -90,6 +111,10 @@ static void on_client_gone(struct http_request *r)
     j->has_lost_client = true;
     if (j->handler->ends_with_client)
         sql_cluster_set_interrupted(j->worker->cluster, true);
+    if (j->kind == JOB_WAITING) {
+        http_turn_cancel(&j->long_turn);
+        refuse_long_turn(&j->long_turn);
+    }
 }
 
 static void on_request_ended(struct http_request *r)
@@ -146,7 +171,7 @@ static void send_piece(struct job *j)
         http_respond_in_pieces(j->request, j->public.type, &j->body);
 }
 
-/* ---- memory, on the loop ---- */
+/* ---- memory and time, on the loop ---- */
 
 static size_t count_job_bytes(struct list *link)
 {
@@ -155,10 +180,22 @@ static size_t count_job_bytes(struct list *link)
     return w->job->is_too_large ? 0 : heap_used(w->heap);
 }
 
-/* Each statement is bounded, but many large ones are too much. Then those above the mean are ended. */
-static void on_memory_check(struct timer *timer)
+static void check_time(struct worker *w)
 {
-    struct sql_workers *all = container_of(timer, struct sql_workers, memory_check);
+    const int64_t seconds = w->all->shared->request_seconds;
+    struct job *j = w->job;
+
+    if (seconds <= 0 || j->kind == JOB_ENDLESS || j->has_timed_out ||
+        (loop_now(w->all->loop) - j->began_at) / NS_PER_MS / 1000 < seconds)
+        return;
+    j->has_timed_out = true;
+    sql_cluster_set_interrupted(w->cluster, true);
+}
+
+/* Each statement is bounded, but many large ones are too much. Then those above the mean are ended. */
+static void on_limits_check(struct timer *timer)
+{
+    struct sql_workers *all = container_of(timer, struct sql_workers, limits_check);
     size_t total = 0, n = 0;
 
     list_each (it, &all->busy) {
@@ -168,6 +205,7 @@ static void on_memory_check(struct timer *timer)
     list_each (it, &all->busy) {
         struct worker *w = container_of(it, struct worker, link);
 
+        check_time(w);
         if (total <= BUSY_BYTES_MAX || count_job_bytes(it) < total / n)
             continue;
         w->job->is_too_large = true;
@@ -176,7 +214,7 @@ static void on_memory_check(struct timer *timer)
             on_stall(&w->job->stall);
     }
     if (n > 0)
-        timer_set(all->loop, timer, loop_now(all->loop) + MEMORY_CHECK_MS * NS_PER_MS);
+        timer_set(all->loop, timer, loop_now(all->loop) + LIMITS_CHECK_MS * NS_PER_MS);
 }
 
 /* ---- messages of a worker, on the loop ---- */
@@ -191,6 +229,36 @@ static void on_flush(struct msg *msg)
         wake_worker(w);
 }
 
+static struct slice user_of_turns(const struct job *j)
+{
+    return SLICE(j->all->shared->has_logins ? j->public.principal : j->host);
+}
+
+static void begin_long_turn(struct http_turn *turn)
+{
+    struct job *j = container_of(turn, struct job, long_turn);
+
+    ASSERT(j->kind == JOB_WAITING && !j->turn);
+    j->kind = JOB_LONG;
+    j->turn = turn;
+    wake_worker(j->worker);
+}
+
+static void on_long(struct msg *msg)
+{
+    struct job *j = container_of(msg, struct worker, msg)->job;
+
+    ASSERT(j->kind == JOB_SHORT);
+    j->kind = JOB_WAITING;
+    j->long_turn =
+        (struct http_turn){.request = j->request, .begin = begin_long_turn, .refuse = refuse_long_turn};
+    give_turn_back(j);
+    if (j->has_lost_client)
+        refuse_long_turn(&j->long_turn);
+    else
+        http_queue_add(&j->all->long_turns, user_of_turns(j), &j->long_turn);
+}
+
 /* As with turns, a user gets a place only while more than three times its own are free. */
 static void on_endless(struct msg *msg)
 {
@@ -200,12 +268,13 @@ static void on_endless(struct msg *msg)
     list_each (it, &w->all->busy) {
         const struct job *other = container_of(it, struct worker, link)->job;
 
-        n_free -= other->is_endless;
-        n_own += other->is_endless && strcmp(other->public.principal, w->job->public.principal) == 0;
+        n_free -= other->kind == JOB_ENDLESS;
+        n_own += other->kind == JOB_ENDLESS && strcmp(other->public.principal, w->job->public.principal) == 0;
     }
-    w->job->is_endless = n_free > (w->all->shared->has_logins ? 3 * n_own : 0);
-    if (w->job->is_endless)
+    if (n_free > (w->all->shared->has_logins ? 3 * n_own : 0)) {
+        w->job->kind = JOB_ENDLESS;
         give_turn_back(w->job);
+    }
     wake_worker(w);
 }
 
@@ -295,11 +364,41 @@ static bool check_caller(struct sql_caller *caller, enum sql_right right, const 
     return true;
 }
 
+/* Waits for a long turn, unless the job has one or is endless. */
+static bool become_long(struct job *j, struct sql_error *e)
+{
+    if (j->kind == JOB_SHORT)
+        call_loop(j->worker, on_long);
+    if (j->kind != JOB_REFUSED)
+        return true;
+    sql_fail(e, "too many scans and other long requests are running on this server; try again");
+    e->retriable = true;
+    return false;
+}
+
+static bool before_scan(void *worker, struct sql_error *e)
+{
+    return become_long(((struct worker *)worker)->job, e);
+}
+
+/* Of this thread. A busy machine doesn't add to it, and neither does waiting for the copy of a table. */
+static int64_t computed_ms(void)
+{
+    struct timespec spent;
+
+    ASSERT(clock_gettime(CLOCK_THREAD_CPUTIME_ID, &spent) == 0);
+    return spent.tv_sec * INT64_C(1000) + spent.tv_nsec / NS_PER_MS;
+}
+
 void sql_job_flush(struct sql_job *job)
 {
     struct job *j = container_of(job, struct job, public);
 
-    if (job->out.len > 0) {
+    if (j->kind == JOB_SHORT &&
+        (job->out.len >= SQL_SHORT_BYTES || computed_ms() - j->began_computing_ms >= SQL_SHORT_MS) &&
+        !become_long(j, &j->reason))
+        sql_cluster_set_interrupted(job->cluster, true);
+    if (job->out.len > 0 && j->kind >= JOB_LONG) {
         call_loop(j->worker, on_flush);
         job->out.len = 0;
         job->has_flushed = true;
@@ -307,7 +406,7 @@ void sql_job_flush(struct sql_job *job)
     if (j->has_lost_client)
         sql_cluster_set_interrupted(job->cluster, true);
     for (int i = 0; i < j->read_topics.n; i++)
-        if (!sql_job_has_right(job, SQL_RIGHT_READ, j->read_topics.v[i], &j->lost_right))
+        if (!sql_job_has_right(job, SQL_RIGHT_READ, j->read_topics.v[i], &j->reason))
             sql_cluster_set_interrupted(job->cluster, true);
 }
 
@@ -316,12 +415,14 @@ bool sql_job_allow_statement(struct sql_job *job, const struct sql_statement *s,
     struct job *j = container_of(job, struct job, public);
     const bool is_endless =
         s->kind == SQL_STATEMENT_PRINT || (s->kind == SQL_STATEMENT_QUERY && s->query->emit != SQL_EMIT_NONE);
+    const int64_t now_ms = sql_cluster_monotonic_ms(job->cluster);
 
     j->read_topics.n = 0;
-    if (!is_endless || j->is_endless)
-        return true;
+    j->first_statement_ms = j->first_statement_ms ?: now_ms;
+    if (!is_endless || j->kind == JOB_ENDLESS)
+        return now_ms - j->first_statement_ms < SQL_SHORT_MS || become_long(j, e);
     call_loop(j->worker, on_endless);
-    return j->is_endless ||
+    return j->kind == JOB_ENDLESS ||
            sql_fail(e, "too many push queries are running on this server; end one, and try again");
 }
 
@@ -338,8 +439,13 @@ void sql_job_explain_error(struct sql_job *job, struct sql_error *e)
 {
     const struct job *j = container_of(job, struct job, public);
 
-    if (e->interrupted && j->lost_right.message[0])
-        *e = j->lost_right;
+    if (e->interrupted && j->reason.message[0])
+        *e = j->reason;
+    else if (e->interrupted && j->has_timed_out)
+        sql_fail(e,
+                 "the request has taken more than the %" PRId64
+                 " s that the server's --max-request-seconds allows",
+                 job->shared->request_seconds);
     else if (e->interrupted && j->is_too_large)
         sql_fail(e, "the server's statements need more than 1 GiB together, and this is one of the largest");
 }
@@ -350,6 +456,7 @@ static void run_handler(struct worker *w)
     struct sql_job *job = &w->job->public;
     const struct arena of_request = job->arena;
 
+    w->job->began_computing_ms = computed_ms();
     arena_init(&job->arena, w->heap, SIZE_MAX);
     w->job->handler->run(job);
     arena_drop(&job->arena);
@@ -360,13 +467,21 @@ static void *run_worker(void *worker)
 {
     struct worker *w = worker;
     const struct sql_shared *shared = w->all->shared;
-    struct sql_engine *engine = sql_engine_new(w->heap, w->cluster, &shared->engine);
+    struct sql_options options = shared->engine;
+
+    options.before_scan = before_scan;
+    options.user = w;
+    struct sql_engine *engine = sql_engine_new(w->heap, w->cluster, &options);
 
     for (wait_for_loop(w); w->job; call_loop(w, on_job_done)) {
+        struct sql_caller *caller =
+            shared->has_logins || sql_rights_have_acls(shared->rights) ? &w->job->caller : NULL;
+
         w->job->public.cluster = w->cluster;
         w->job->public.engine = engine;
-        sql_engine_reset(engine,
-                         shared->has_logins || sql_rights_have_acls(shared->rights) ? &w->job->caller : NULL);
+        sql_engine_reset(engine, caller);
+        sql_cluster_work_for(w->cluster,
+                             (struct sql_identity){caller ? caller->principal : NULL, w->job->host});
         run_handler(w);
     }
     sql_engine_drop(engine);
@@ -425,9 +540,10 @@ void sql_workers_serve(struct http_request *r)
     j->public.id = arena_printf(a, "transient_%" PRIu64, random);
     j->public.body = arena_copy(a, r->body);
     j->public.accept = arena_str(a, http_header(r, "Accept"));
+    j->began_at = loop_now(j->all->loop);
     w->job = j;
     if (list_empty(&j->all->busy))
-        timer_set(j->all->loop, &j->all->memory_check, loop_now(j->all->loop) + MEMORY_CHECK_MS * NS_PER_MS);
+        timer_set(j->all->loop, &j->all->limits_check, loop_now(j->all->loop) + LIMITS_CHECK_MS * NS_PER_MS);
     list_add(&j->all->busy, &w->link);
     sql_cluster_set_interrupted(w->cluster, false);
     http_watch_client(r, on_client_gone);
@@ -462,7 +578,7 @@ void sql_workers_admit(struct sql_workers *all, struct http_request *r, const ch
     r->state = j;
     r->on_end = on_request_ended;
     *turn = (struct http_turn){.request = r, .begin = begin_turn};
-    http_queue_add(&all->turns, SLICE(all->shared->has_logins ? principal : j->host), turn);
+    http_queue_add(&all->turns, user_of_turns(j), turn);
 }
 
 /* ---- all workers ---- */
@@ -472,8 +588,10 @@ struct sql_workers *sql_workers_new(struct io *io, struct loop *loop, const stru
     struct sql_workers *all = heap_alloc(shared->heap, sizeof(*all));
 
     *all =
-        (struct sql_workers){.io = io, .loop = loop, .shared = shared, .memory_check.fire = on_memory_check};
+        (struct sql_workers){.io = io, .loop = loop, .shared = shared, .limits_check.fire = on_limits_check};
     http_queue_init(&all->turns, io, loop, SQL_TURNS, SQL_WAITING_MAX);
+    http_queue_init(&all->long_turns, io, loop, SQL_TURNS, SQL_WAITING_MAX);
+    all->turns.mixes_clients = !shared->has_logins;
     list_init(&all->idle);
     list_init(&all->busy);
     return all;
@@ -482,8 +600,9 @@ struct sql_workers *sql_workers_new(struct io *io, struct loop *loop, const stru
 void sql_workers_stop(struct sql_workers *all, struct msg *call)
 {
     all->stopped = call;
-    timer_stop(&all->memory_check);
+    timer_stop(&all->limits_check);
     http_queue_stop(&all->turns);
+    http_queue_stop(&all->long_turns);
     list_each (it, &all->busy)
         sql_cluster_set_interrupted(container_of(it, struct worker, link)->cluster, true);
     while (all->n_idle > 0)
@@ -495,5 +614,6 @@ void sql_workers_stop(struct sql_workers *all, struct msg *call)
 void sql_workers_drop(struct sql_workers *all)
 {
     http_queue_drop(&all->turns);
+    http_queue_drop(&all->long_turns);
     heap_free(all->shared->heap, all);
 }

@@ -5,14 +5,19 @@
  *   a worker:                                                  └─► the handler ─► sql_job_flush() ─► … ─► returns
  *
  * Memory: a job has one piece of its response. While the client doesn't read, the handler waits.
- * Always: 1. users take turns (net/http/queue.h). An endless query has a place of another kind, so that it delays no other request
- *         2. a query is interrupted when its client leaves or hasn't read for a minute, or its caller may no longer read a topic */
+ * Always: 1. users take turns (net/http/queue.h), and a short request waits only for other short ones. A request is long from the moment
+ *            at which it scans a topic, has SQL_SHORT_BYTES to send, has computed for SQL_SHORT_MS, or begins a further statement after
+ *            that time. It then gives its turn back, and waits for one in a second queue. An endless query has a place of a third kind
+ *         2. a query is interrupted when its client leaves or hasn't read for a minute, or its caller may no longer read a topic
+ *         3. a request that isn't endless is interrupted after `request_seconds`
+ *         4. the caller pays for what its job has the brokers do (sql_cluster_work_for()) */
 #pragma once
 #include "net/http/server.h"
 #include "sql/engine.h"
 #include "sql/server/rights.h"
 
-enum { SQL_TURNS = 64, SQL_ENDLESS_MAX = 64, SQL_WAITING_MAX = 256 };
+enum { SQL_TURNS = 64, SQL_WAITING_MAX = 256 }; /* of each queue */
+enum { SQL_ENDLESS_MAX = 64, SQL_SHORT_BYTES = 1 << 20, SQL_SHORT_MS = 1000 };
 
 /* What all handlers share. Any thread may use its parts. */
 struct sql_shared {
@@ -22,6 +27,7 @@ struct sql_shared {
     struct sql_rights *rights;
     struct sql_commands *commands;
     bool has_logins;
+    int64_t request_seconds; /* 0: no limit */
 };
 
 /* ---- on a worker ---- */
@@ -47,14 +53,14 @@ struct sql_handler {
     bool ends_with_client; /* else only a flush notices that the client has gone, so short work is finished */
 };
 
-/* Sends and empties `out`; call it several times a second, for rule 2. */
+/* Sends and empties `out`, unless the request is short. Call it several times a second, for rules 1 and 2. */
 void sql_job_flush(struct sql_job *job);
-/* Call it before a statement runs. A push query or PRINT fails here if too many are running. */
+/* Call it before a statement runs. A push query or PRINT fails here if too many are running, and so may a long script. */
 bool sql_job_allow_statement(struct sql_job *job, const struct sql_statement *statement, struct sql_error *e);
 bool sql_job_has_right(struct sql_job *job, enum sql_right right, const char *topic, struct sql_error *e);
 /* Interrupts that job; false: the caller has none such. */
 bool sql_job_close_query(struct sql_job *job, const char *id);
-/* Replaces an interruption by its reason, if the caller has lost a right. */
+/* Replaces an interruption by its reason, such as that the caller has lost a right. */
 void sql_job_explain_error(struct sql_job *job, struct sql_error *e);
 
 /* ---- on the server's loop ---- */

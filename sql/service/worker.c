@@ -61,11 +61,17 @@ static bool may_run(struct sql_worker *w)
 
 static enum sql_step take_step(struct sql_worker *w, struct sql_feeder_watch *watch, struct sql_error *e)
 {
-    const char *awaited;
+    const char *feeder;
+    char awaited[256];
 
-    if (!sql_feeder_watch_check(watch, &awaited, e))
+    if (sql_cluster_quota_wait_ms(w->cluster) > 0)
+        return sql_task_hold(w->task, "its creator's quota producer_byte_rate", e);
+    if (!sql_feeder_watch_check(watch, &feeder, e))
         return SQL_STEP_FAILED;
-    return awaited ? sql_task_hold(w->task, awaited, e) : sql_task_step(w->task, e);
+    if (!feeder)
+        return sql_task_step(w->task, e);
+    snprintf(awaited, sizeof(awaited), "%s to catch up", feeder);
+    return sql_task_hold(w->task, awaited, e);
 }
 
 /* Succeeds when the query has to pause or end. */
@@ -150,6 +156,8 @@ struct sql_worker *sql_worker_start(struct sql_workplace *place, const struct sq
                              .is_paused = query->is_paused};
     arena_init(&w->arena, place->heap, SIZE_MAX);
     w->definition = sql_definition_copy(&w->arena, query->definition);
+    /* Without a host it keeps the server's rights in the registry. Its columns are fixed, so it shows nothing of the schemas that it reads. */
+    sql_cluster_work_for(w->cluster, (struct sql_identity){.principal = w->definition->creator});
     for (int i = 0; i < feeders->n; i++)
         *vector_add(&w->arena, &w->feeders) = sql_definition_copy(&w->arena, feeders->v[i]);
 

@@ -36,7 +36,8 @@ static bool add_record(struct insert *in, struct sql_record record, struct sql_e
 static bool write_records(struct insert *in)
 {
     struct sql_run *r = in->run;
-    struct sql_writer *writer = sql_writer_open(r->cluster, NULL, r->e);
+    struct sql_writer *writer =
+        sql_cluster_await_quota(r->cluster, r->e) ? sql_writer_open(r->cluster, NULL, r->e) : NULL;
     bool ok = true;
 
     if (!writer)

@@ -142,7 +142,7 @@ static bool choose_kind(struct sql_run *r, const struct sql_from *from, struct s
     source->shows_tombstones = from->kind == SQL_FROM_RECORDS;
     if (from->kind != SQL_FROM_NAME)
         return true;
-    if (!sql_cluster_topic_settings(r->cluster, source->topic, r->arena, &settings, r->e)) {
+    if (!sql_read_topic_settings(r, source->topic, &settings)) {
         if (r->e->is_denied)
             sql_notice(r,
                        "%s is read as a stream, since this user may not see whether it is compacted; "

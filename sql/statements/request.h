@@ -18,6 +18,8 @@ struct sql_options {
     bool (*read_script)(struct arena *a, const char *path, struct slice *text, struct sql_error *e);
     /* sql_engine_run() calls it when it has created, resumed or listed a query that a server must run. NULL: none. */
     void (*on_query)(void *user, struct sql_output *output);
+    /* Is called before a one-time query reads its topics, and may wait. False fails the query. NULL: none. */
+    bool (*before_scan)(void *user, struct sql_error *e);
     void *user;
 };
 
@@ -27,6 +29,7 @@ enum sql_right {
     SQL_RIGHT_WRITE,
     SQL_RIGHT_CREATE,
     SQL_RIGHT_DELETE,
+    SQL_RIGHT_DESCRIBE_CONFIGS,
     SQL_RIGHT_ADMIN, /* to change what others have created; it has no topic */
 };
 

@@ -22,7 +22,9 @@ struct sql_once sql_once_of(struct sql_run *r)
                              .cluster = r->cluster,
                              .resolver = &r->resolver,
                              .output = r->output,
-                             .cache = r->session->options.table_cache};
+                             .cache = r->session->options.table_cache,
+                             .before_scan = r->session->options.before_scan,
+                             .user = r->session->options.user};
 }
 
 void sql_open_context(struct sql_run *r, struct sql_context *context)
@@ -64,6 +66,12 @@ bool sql_ask_right(struct sql_run *r, enum sql_right right, const char *topic, b
     return (*is_allowed = sql_check_right(r, right, topic)) || r->e->is_denied;
 }
 
+bool sql_read_topic_settings(struct sql_run *r, const char *topic, struct properties *out)
+{
+    return sql_check_right(r, SQL_RIGHT_DESCRIBE_CONFIGS, topic) &&
+           sql_cluster_topic_settings(r->cluster, topic, r->arena, out, r->e);
+}
+
 static const char *why_private(const struct sql_session *session)
 {
     return session->options.read_only ? "--read-only forbids changes of the catalog"
@@ -88,7 +96,7 @@ bool sql_check_share(struct sql_run *r, int new_inputs)
 {
     bool is_admin;
 
-    if (!sql_ask_right(r, SQL_RIGHT_ADMIN, NULL, &is_admin))
+    if (!sql_cluster_await_quota(r->cluster, r->e) || !sql_ask_right(r, SQL_RIGHT_ADMIN, NULL, &is_admin))
         return false;
     if (is_admin)
         return true;

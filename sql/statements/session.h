@@ -62,9 +62,11 @@ const char *sql_principal(const struct sql_run *r); /* NULL: unknown */
 bool sql_check_right(struct sql_run *r, enum sql_right right, const char *topic);
 /* The same, but a refusal is no failure. */
 bool sql_ask_right(struct sql_run *r, enum sql_right right, const char *topic, bool *is_allowed);
+/* Is denied if the caller may not see them, even if the server may. */
+bool sql_read_topic_settings(struct sql_run *r, const char *topic, struct properties *out);
 /* For a change of something that the catalog has. */
 bool sql_check_owner(struct sql_run *r, const char *name, const char *creator, bool is_private);
-/* Before the catalog grows. Only an administrator may fill it, or take all threads of the servers with the inputs of queries. */
+/* Before the catalog grows. It waits for the caller's quota. Only an administrator may fill it, or take all threads of the servers with the inputs of queries. */
 bool sql_check_share(struct sql_run *r, int new_inputs);
 bool sql_is_internal_topic(const char *topic);
 

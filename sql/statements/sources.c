@@ -78,9 +78,14 @@ static bool choose_retention(struct sql_run *r, const struct sql_source *source,
     *out = source->retention_ms;
     if (!input || (source->is_table && !source->window.kind))
         return true;
-    if (*out == 0 && !sql_cluster_topic_settings(r->cluster, input->topic, r->arena, &settings, r->e) &&
-        !r->e->is_denied)
-        return false;
+    if (*out == 0 && !sql_read_topic_settings(r, input->topic, &settings)) {
+        if (!r->e->is_denied)
+            return false;
+        sql_notice(
+            r,
+            "%s gets the default retention, since this user may not see that of %s; RETENTION_MS chooses one",
+            source->topic, input->topic);
+    }
 
     const char *inherited = properties_get(&settings, "retention.ms");
 

@@ -15,8 +15,9 @@ from harness.ports import free_port
 from harness.wait import LIMIT, until
 from real.messages import Client, Codec, Nested, errors, request
 
-# A super user, as nodes are; a user whose ACLs allow everything but CLUSTER_ACTION; a user without ACLs; a producer and a consumer.
-USERS = ("admin", "owner", "nobody", "honest")
+# A super user, as nodes are; a user whose ACLs allow everything but CLUSTER_ACTION; a user without ACLs; a producer and a consumer;
+# a SQL server.
+USERS = ("admin", "owner", "nobody", "honest", "sql")
 PARTITIONS, PRODUCERS, GROUPS, MEMBERS, TRANSACTIONS, ACLS, QUOTAS = 200, 500, 200, 20, 200, 1000, 200
 HOUR_MS = 3600000
 GHOST = 77  # a broker that is registered and never runs

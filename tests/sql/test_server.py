@@ -2,7 +2,9 @@
 import http.client
 import json
 import os
+import select
 import socket
+from contextlib import ExitStack, closing
 
 import pytest
 
@@ -199,6 +201,27 @@ def test_a_query_ends_when_its_client_leaves(server, api):
     for _ in range(20):
         post(server, ENDLESS).close()
     assert api.rows("SELECT 1;") == [[1]]
+
+
+def test_scans_and_slow_readers_block_no_short_request(server, api, topic):
+    """All come from one address. Of the 20 long requests, 16 get a turn."""
+    declare(api, topic, "TABLE", "PRIMARY KEY")
+    api.ksql(f"INSERT INTO {topic} VALUES ('a', 1);")
+    rows = "SELECT EXPLODE(GENERATE_SERIES(1, 10000)), LPAD('x', 10000, 'x')"
+    with ExitStack() as stack:
+        sockets = [stack.enter_context(closing(post(server, rows + rest))).sock for rest in [";", f" FROM {topic};"] * 10]
+        until("16 responses have begun", lambda: len(select.select(sockets, [], [], 0)[0]) >= 16)
+        assert api.rows(f"SELECT n FROM {topic} WHERE k = 'a';") == [[1]]
+        assert api.ksql("SHOW QUERIES;") and api.call("/metrics").status == 200
+
+
+def test_only_a_push_query_may_run_for_ever(broker, server, tmp_path):
+    limited = Server(tmp_path, broker, "--max-request-seconds", "1")
+    api = Caller(limited)
+    curl = api.push("SELECT * FROM orders EMIT CHANGES;")
+    assert "--max-request-seconds" in api.call("/query", {"ksql": ENDLESS}).json["message"]
+    assert api.call("/close-query", {"queryId": curl.query_id}).status == 200
+    limited.stop()
 
 
 def test_requests_may_follow_each_other_without_waiting(server):

@@ -1,4 +1,5 @@
 """`weir sql server` on a cluster with logins and ACLs. Its own user has only the rights that docs/security.md names."""
+import json
 import re
 import time
 from pathlib import Path
@@ -16,7 +17,7 @@ class Secured:
 
     def __init__(self, directory):
         self.directory, self.authority = directory, Authority(directory / "ca")
-        self.node = Node(directory / "node", flags=["--secure"]).start()
+        self.node = Node(directory / "node", flags=["--secure"]).with_registry("https").start()
         self.admin_file = self.node.data / "client.properties"
         for user in ("sql", "alice", "bob"):
             self.admin(f"configs --alter --user {user} --add-config SCRAM-SHA-512=[password=secret:{user}]")
@@ -127,6 +128,61 @@ def test_queries_stop_without_their_users_rights_and_stored_ones_resume(s, table
     assert s.alice.query_state(name)["lag"] == 1
     s.admin(f"acls --remove --force {denial}")
     until("it has gone on", lambda: len(s.alice.rows(f"SELECT k FROM {table}_copy;")) == 2)
+
+
+def test_the_server_shows_no_schema_that_its_caller_may_not_see(s, topic):
+    s.alice.ksql(f"CREATE STREAM alice_{topic} (hidden INT) WITH (kafka_topic='alice_{topic}', partitions=1, value_format='AVRO');")
+    number = json.loads(s.admin(f"schemas list alice_{topic}-value --json").stdout)[0]["id"]
+    create = f"CREATE STREAM {{0}}_copy WITH (kafka_topic='{{0}}_copy', partitions=1, value_format='AVRO', value_schema_id={number});"
+    s.alice.ksql(create.format("alice"))  # a worker has the schema in its cache now
+    assert s.bob.call("/ksql", {"ksql": create.format("bob")}).code == 40301
+
+
+def test_metrics_name_no_query_whose_results_the_caller_may_not_see(s, table):
+    s.admin(f"acls --add --allow-principal User:bob --operation Read --topic {table}")
+    name = copy(s, table)
+    until("bob has the right", lambda: s.bob.rows(f"SELECT k FROM {table};"), ignore=AssertionError)
+    assert name in s.alice.call("/metrics").text and name not in s.bob.call("/metrics").text
+    s.admin(f"acls --remove --force --allow-principal User:bob --operation Read --topic {table}")
+    s.alice.ksql(f"TERMINATE {name};")
+
+
+def test_a_caller_pays_for_what_the_server_does(s):
+    """Topics and schemas count in its account. Records count against its quota, also those of a persistent query, and delay nobody else."""
+    def account(user):
+        return next(row for row in json.loads(s.admin("accounts --json").stdout) if row["user"] == user)
+
+    s.admin("configs --alter --user dave --add-config SCRAM-SHA-512=[password=x]")
+    s.admin("configs --alter --user dave --add-config producer_byte_rate=5000")
+    s.admin("acls --add --allow-principal User:dave --topic dave --resource-pattern-type prefixed")
+    dave, before = s.caller("dave:x"), account("sql")
+    until("dave has his rights", lambda: dave.ksql(
+        "CREATE STREAM dave (n INT) WITH (kafka_topic='dave', partitions=1, value_format='AVRO');"), ignore=AssertionError)
+    dave.ksql("INSERT INTO dave VALUES (1);")
+    [created] = dave.ksql("CREATE STREAM dave2 WITH (kafka_topic='dave2') AS SELECT LPAD('x', 900000, 'x') AS text FROM dave;")
+    name = created["commandStatus"]["queryId"]
+    until("the query has written its result, and waits", lambda: "producer_byte_rate" in str(dave.query_state(name)["queryErrors"]))
+    assert dave.query_state(name)["recordsWritten"] == 1
+    for sql in ("INSERT INTO dave VALUES (2);", "CREATE TYPE dave AS INT;"):
+        assert "producer_byte_rate" in dave.call("/ksql", {"ksql": sql}).json["message"]
+    assert account("dave")["schemaBytes"] > 0 and account("dave")["metadataBytes"] > 0 and account("sql")["schemaBytes"] == before["schemaBytes"]
+    s.bob.ksql("CREATE STREAM bob_paid (n INT) WITH (kafka_topic='bob_paid', partitions=1, value_format='JSON'); INSERT INTO bob_paid VALUES (1);")
+    dave.ksql(f"TERMINATE {name};")
+
+
+@pytest.mark.soak
+def test_a_callers_quotas_slow_its_scans_and_its_new_topics(s):
+    """The scan has 3 MB, of which the quota allows 1 MB in ten seconds. The first topic uses up the mutations of several minutes."""
+    s.admin("configs --alter --user erin --add-config SCRAM-SHA-512=[password=x]")
+    s.admin("configs --alter --user erin --add-config consumer_byte_rate=100000,controller_mutation_rate=0.1")
+    s.admin("acls --add --allow-principal User:erin --topic erin --resource-pattern-type prefixed")
+    erin, create = s.caller("erin:x"), "CREATE STREAM {0} (text STRING) WITH (kafka_topic='{0}', partitions=30, value_format='JSON');"
+    until("erin has her rights", lambda: erin.ksql(create.format("erin")), ignore=AssertionError)
+    erin.ksql("INSERT INTO erin VALUES (LPAD('x', 100000, 'x'));" * 30)
+    began = time.monotonic()
+    assert erin.rows("SELECT SUM(LEN(text)) FROM erin;") == [[3_000_000]] and time.monotonic() - began > 9
+    assert "quota" in erin.call("/ksql", {"ksql": create.format("erin2")}).json["message"]
+    s.bob.ksql(create.format("bob_free"))
 
 
 def test_one_users_push_queries_leave_room_for_others(s, table):

@@ -99,6 +99,7 @@ const struct flag flags_sql_server[] = {
     {"file", 'f', FLAG_TEXT, "FILE", NULL, NULL, "run only the queries of this file, and take no statements"},
     {"state-dir", 0, FLAG_TEXT, "DIR", NULL, NULL, "where it caches state and tables; by default ~/.local/state/weir/sql"},
     FLAG_STATE_MEMORY,
+    {"max-request-seconds", 0, FLAG_NUMBER, "SECONDS", "600", NULL, "end a request after this time, unless it is a push query or PRINT; 0: never"},
     {"tls-config", 0, FLAG_TEXT, "FILE", NULL, NULL, "serve HTTPS with the settings ssl.* of this file, which are those of a broker"},
     {"allow-anonymous", 0, FLAG_BOOL, NULL, NULL, NULL, "listen beyond loopback although the cluster has no logins, as in a container"},
     {"allow-plain-http", 0, FLAG_BOOL, NULL, NULL, NULL, "take passwords without TLS beyond loopback, as behind a proxy"},

@@ -341,6 +341,7 @@ void sql_server_run(struct tool *t, const struct sql_server_options *options)
 
     *shared = (struct sql_shared){.heap = options->heap,
                                   .cluster = options->cluster,
+                                  .request_seconds = flag_number(&t->flags, "max-request-seconds"),
                                   .engine = {.service_id = options->service_id, .is_server = true}};
     if (read_listener_flags(&s) && session_begin(t) && check_exposure(&s)) {
         shared->rights =

@@ -259,6 +259,8 @@ const struct doc *registry_send(struct registry_client *r, struct arena *a, cons
     call.content_type = body ? MEDIA_TYPE : NULL;
     call.content = body ? SLICE(body) : SLICE_NULL;
     call.timeout_ms = call.total_ms = r->timeout_ms;
+    call.headers = &r->header;
+    call.n_headers = r->header != NULL;
     call.body_max = RESPONSE_MAX;
     if (try_addresses(r, a, &call, path, &response))
         d = read_response(r, a, call.status, bytes_slice(&response), expected);

@@ -26,7 +26,8 @@ struct registry_client {
     const struct properties *settings;
     const char *urls; /* with commas between them; NULL: a broker is asked */
     int timeout_ms;
-    uint64_t seed; /* for hash maps */
+    const char *header; /* a further one for each request, as "name:value"; NULL: none */
+    uint64_t seed;      /* for hash maps */
 
     struct arena arena;             /* of the next two */
     VECTOR(const char *) addresses; /* the one that has responded last comes first */

@@ -1,17 +1,19 @@
 """What the hostile tenant of test_neighbour.py does. Each attack yields when it is at its height; the neighbour must work then.
 An attack that fills something fails unless the tenant was refused in the end."""
 import itertools
+import json
 import socket
 import struct
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, closing, suppress
 
 from harness import wire
 from harness.wait import until
 from real import messages
 from real.messages import Client, Codec, errors
 from real.hostile.sweep import APIS, HUGE, Sweep, changed, extremes, places, targets
+from real.hostile.web import avro
 from real.sweep_world import HOUR_MS, TOPIC, batch
 from real.hostile.tenant import (COORDINATOR_NOT_AVAILABLE, GROUP_SETTINGS, NOT_COORDINATOR, NOT_YET, POLICY_VIOLATION, USER, WIDE, WIDE_PARTITIONS,
                          Refused, call_all, responds, setting)
@@ -324,6 +326,61 @@ def log_lines(tenant):
         each.result()
 
 
+# The next attacks use the schema registry's port and the SQL server, as `tenant.web`.
+
+def sql_statements_until_refused(tenant, statements, reason):
+    refusal = next(filter(None, map(tenant.web.refusal, itertools.islice(statements, 500))), "never refused")
+    assert reason in refusal, refusal
+
+
+def new_streams(tenant, properties):
+    for name in tenant.names():
+        yield f"CREATE STREAM `{name}` {properties.replace('WITH (', f'WITH (KAFKA_TOPIC={name!r}, ')};"
+
+
+def schemas(tenant):
+    """Fills the memory for schemas in ever smaller steps: first through the SQL server, and then directly."""
+    web, sizes = tenant.web, (900_000, 200_000, 40_000, 8000, 1000)
+    ids = [json.loads(web.get(web.registry, f"/subjects/{name}/versions", avro("x" * size)))["id"] for size, name in zip(sizes, tenant.names())]
+    for number in ids if tenant.thorough else ids[:2]:
+        sql_statements_until_refused(tenant, new_streams(tenant, f"WITH (VALUE_FORMAT='AVRO', VALUE_SCHEMA_ID={number}, PARTITIONS=1)"), "memory")
+    for size in (*sizes, 0):
+        responses = (web.call(web.registry, f"/subjects/{name}/versions", avro(name.ljust(size))) for name in tenant.names())
+        assert "42205" in next(text for status, text in responses if status != 200)
+    yield
+
+
+def sql_topics(tenant):
+    """Has the SQL server create partitions until the metadata is full."""
+    for partitions in (10000, 1000, 100, 10):
+        sql_statements_until_refused(tenant, new_streams(tenant, f"(n INT) WITH (VALUE_FORMAT='JSON', PARTITIONS={partitions})"), "memory")
+    yield
+
+
+def sql_queries(tenant):
+    """Stores as many persistent queries as it may."""
+    [source] = itertools.islice(tenant.names(), 1)
+    assert not tenant.web.refusal(f"CREATE STREAM `{source}` (n INT) WITH (KAFKA_TOPIC='{source}', VALUE_FORMAT='JSON', PARTITIONS=1);")
+    copies = new_streams(tenant, f"WITH (VALUE_FORMAT='JSON') AS SELECT * FROM `{source}`")
+    sql_statements_until_refused(tenant, copies, "inputs in all")
+    yield
+    assert not tenant.web.refusal("TERMINATE ALL;")
+
+
+def slow_requests(tenant):
+    """Takes more turns than it gets on both ports, with bodies that it never sends and results that it never reads."""
+    web, rows = tenant.web, "SELECT EXPLODE(GENERATE_SERIES(1, 10000)), LPAD('x', 10000, 'x')"
+    queries = [rows, f"{rows} FROM RECORDS('swept')", *["SELECT ROWTIME FROM RECORDS('swept') EMIT CHANGES"] * tenant.thorough]
+    with ExitStack() as stack:
+        connections = [stack.enter_context(closing(web.send_query(sql))) for _ in range(40 if tenant.thorough else 10) for sql in queries]
+        until("16 responses have begun", lambda: sum(responds(connection, 0) for connection in connections) >= 16)
+        for port, path in [(web.registry, "/subjects/s.slow/versions"), (web.sql, "/ksql")] * 20:
+            stack.enter_context(closing(web.send(port, path, **{"Content-Length": "1000"})))
+        yield
+
+
+WEB_ATTACKS = (slow_requests, schemas)
+LONG_WEB_ATTACKS = (slow_requests, sql_queries, schemas, sql_topics)
 STORED = (groups, transactional_ids, metadata)  # what they have filled stays full
 ATTACKS = (borrowed_ids, late_commits, dead_letters, unread_responses, connections, markers, share_lookups, share_sessions, share_state,
            extreme_values, *STORED, log_lines)

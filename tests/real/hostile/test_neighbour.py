@@ -1,6 +1,9 @@
 """One user can't harm another. Java's clients work as one user (Neighbour.java) while another attacks (tenant_attacks.py).
+WebNeighbour does the same with the schema registry and the SQL server.
 
 In the environment, ATTACKS=groups,markers chooses attacks, and SEED the order and the sample of the sweep's cases."""
+import itertools
+import json
 import os
 import random
 import sys
@@ -20,7 +23,8 @@ from real.hostile import tenant_attacks
 from real.messages import Client
 from real.sweep_world import GROUP, PREFIXED, TOPIC, TRANSACTIONAL_ID, acl, new_cluster
 from real.hostile.tenant import PREFIX, USER, Tenant, ask
-from real.hostile.tenant_attacks import ATTACKS, DEAD_LETTERS, DESCRIPTORS, STORED
+from real.hostile.tenant_attacks import ATTACKS, DEAD_LETTERS, DESCRIPTORS, LONG_WEB_ATTACKS, STORED, WEB_ATTACKS
+from real.hostile.web import WebUser, avro, start_sql_server
 
 pytestmark = [pytest.mark.java, pytest.mark.root, pytest.mark.no_sanitizer]
 
@@ -29,6 +33,7 @@ APPLICATIONS = ("classic transactions", "consumer transactions", "classic rebala
 # A round of an application stalls if it takes STALL_S, or if a node computes for STALL_PROCESSOR_S meanwhile. The second limit can be
 # much lower, because a busy machine doesn't add to it. A round of the queue is only three requests.
 STALL_S, STALL_PROCESSOR_S = 40, {**dict.fromkeys(APPLICATIONS, 4), "queue": 1}
+WEB_STALL_S = 19  # a request that gets no turn is refused after 20 s
 SETTINGS = """\
 queued.max.request.bytes={requests}
 socket.request.max.bytes={requests}
@@ -58,6 +63,10 @@ def processor_seconds(node):
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
+def clocks(nodes):
+    return [time.monotonic(), *map(processor_seconds, nodes)]
+
+
 class Neighbour(Process):
     """Runs Neighbour.java, and watches its rounds."""
 
@@ -73,9 +82,6 @@ class Neighbour(Process):
         at_end(watcher.join)
         at_end(ended.set)
 
-    def clocks(self):
-        return [time.monotonic(), *map(processor_seconds, self.nodes)]
-
     def watch(self, ended):
         running, rest = {}, ""
         with self.output_path.open() as output:
@@ -83,14 +89,14 @@ class Neighbour(Process):
                 *lines, rest = (rest + output.read()).split("\n")
                 for event, _, name in (line.partition(" ") for line in lines):
                     if event == "begun":
-                        running[name] = self.clocks()
+                        running[name] = clocks(self.nodes)
                     elif event == "done":
                         del running[name]
                     elif event == "failed":
                         self.failures.append(name)
                     self.events[event, name] += 1
                 for name, begun in running.items():
-                    waited, *computed = (now - then for now, then in zip(self.clocks(), begun))
+                    waited, *computed = (now - then for now, then in zip(clocks(self.nodes), begun))
                     self.slowest = max(self.slowest, (round(100 * max(computed) / STALL_PROCESSOR_S[name]), name))
                     if waited > STALL_S or max(computed) > STALL_PROCESSOR_S[name] and not self.nodes_recover:
                         self.failures.append(f"{name}: stalls for {waited:.1f} s, while a node computes for {max(computed):.1f} s")
@@ -114,6 +120,37 @@ class Neighbour(Process):
         self.wait_for("paused", {name: self.events["paused", name] + 1 for name in APPLICATIONS})
         yield
         (self.dir / "pause").unlink()
+
+
+class WebNeighbour(WebUser):
+    """Uses the schema registry and the SQL server. The limits for a stall apply to each request."""
+
+    def __init__(self, cluster, server, others):
+        super().__init__("honest", cluster.nodes[-1], server)
+        self.nodes, self.others, self.numbers, self.failures, self.slowest = cluster.nodes, others, itertools.count(), [], (0, "")
+
+    def call(self, port, path, body=None):
+        begun = clocks(self.nodes)
+        response = super().call(port, path, body)
+        waited, *computed = (now - then for now, then in zip(clocks(self.nodes), begun))
+        self.slowest = max(self.slowest, (round(100 * waited / WEB_STALL_S), path))
+        assert waited < WEB_STALL_S and max(computed) < STALL_PROCESSOR_S["administration"], f"{path} {body} stalls"
+        return response
+
+    def check_works(self):
+        """Its schemas have 20 KB, so they don't fit into what an attack has left of an account."""
+        name = f"honest.web{next(self.numbers)}"
+        schema = avro(name.ljust(20000))
+        number = json.loads(self.get(self.registry, f"/subjects/{name}/versions", schema))["id"]
+        assert name in self.get(self.registry, f"/schemas/ids/{number}")
+        assert not self.refusal(f"CREATE TABLE `{name}` (k INT PRIMARY KEY, {', '.join(f'n{i:0900} INT' for i in range(20))}) "
+                                f"WITH (KAFKA_TOPIC='{name}', VALUE_FORMAT='AVRO', PARTITIONS=1);")
+        assert not self.refusal(f"INSERT INTO `{name}` (k) VALUES (1); SHOW QUERIES;")
+        for rest in ("WHERE k = 1", "", "EMIT CHANGES LIMIT 1"):
+            assert self.rows(f"SELECT k FROM `{name}` {rest};") == [[1]]
+        self.get(self.sql, "/metrics")
+        for other in self.others:
+            other.check_works()
 
 
 def start_cluster(directory, size, memory, partitions):
@@ -182,6 +219,20 @@ def check_neighbour(directory, size, memory, attacks, thorough=False):
     cluster.stop()
 
 
+def check_web_neighbour(directory, size, attacks, thorough=False):
+    cluster = start_cluster(directory, size, 256 << 20, size)
+    server = start_sql_server(cluster)
+    neighbour = WebNeighbour(cluster, server, [Neighbour(cluster)] if thorough else [])
+    tenant = Tenant(cluster.nodes, size, random.Random(1), thorough)
+    tenant.web = WebUser(USER, cluster.nodes[-1], server)
+    withstand(neighbour, tenant, attacks)
+    server.stop()
+    for other in neighbour.others:
+        with other.resting():
+            other.kill()
+    cluster.stop()
+
+
 def test_a_tenant_does_not_harm_its_neighbour(tmp_path):
     """Whatever a user does with its own names, another user and a super user get no error, no wrong result and no stall, also after a
     restart."""
@@ -192,6 +243,17 @@ def test_a_tenant_does_not_harm_its_neighbour(tmp_path):
 def test_a_tenant_does_not_harm_its_neighbour_in_a_cluster(tmp_path):
     """The same with three nodes and the whole sweep, and in the end without one node."""
     check_neighbour(tmp_path, 3, 512 << 20, ATTACKS, thorough=True)
+
+
+def test_a_tenant_does_not_harm_the_neighbours_schemas_and_sql(tmp_path):
+    """Whatever a user does on the registry's port and the SQL server, another user gets no error and no stall there."""
+    check_web_neighbour(tmp_path, 1, WEB_ATTACKS)
+
+
+@pytest.mark.soak
+def test_a_tenant_does_not_harm_the_neighbours_schemas_and_sql_in_a_cluster(tmp_path):
+    """The same with three nodes, with persistent queries and topics, and with Java's clients as well."""
+    check_web_neighbour(tmp_path, 3, LONG_WEB_ATTACKS, thorough=True)
 
 
 @pytest.mark.soak

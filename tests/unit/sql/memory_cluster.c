@@ -80,6 +80,18 @@ void sql_cluster_set_interrupted(struct sql_cluster *c, bool is_interrupted)
     c->interrupted = is_interrupted;
 }
 
+void sql_cluster_work_for(struct sql_cluster *c, struct sql_identity who)
+{
+    c->has_payer = who.principal != NULL;
+}
+
+int64_t sql_cluster_quota_wait_ms(struct sql_cluster *handle)
+{
+    MEMORY_LOCK(c, handle);
+
+    return handle->has_payer && c->over_quota_until_ms > c->now_ms ? c->over_quota_until_ms - c->now_ms : 0;
+}
+
 int64_t sql_cluster_wall_ms(struct sql_cluster *handle)
 {
     MEMORY_LOCK(c, handle);

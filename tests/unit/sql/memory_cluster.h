@@ -37,6 +37,8 @@ struct memory_topic {
 struct sql_cluster {
     int64_t now_ms;
     atomic_bool interrupted;
+    bool has_payer;
+    int64_t over_quota_until_ms;    /* for all payers */
     int64_t checks_until_interrupt; /* this many calls of sql_cluster_is_interrupted() set it; 0: none do */
     /* sql_cluster_wait() calls this when the readers have nothing left to read. It may append records or set `interrupted`.
      * NULL: the tenth such wait in a row sets `interrupted`. Clear `interrupted` before the next statement. */

@@ -394,6 +394,20 @@ TEST_EACH(sql_statements, name_hides_only_a_topic_that_its_creator_may_read_and_
     RUN(w, "CREATE STREAM payments (n INT)" ON_ORDERS);
 }
 
+/* The caller gets what it would get without a server. */
+TEST(sql_statements, settings_of_a_topic_need_their_own_right)
+{
+    WORLD(w);
+    struct user user = {{"User:b", .check = check_user}, SQL_RIGHT_DESCRIBE_CONFIGS, "t"};
+
+    RUN(w,
+        "CREATE TABLE x (k INT PRIMARY KEY, n INT) WITH (kafka_topic='t', partitions=1, value_format='JSON');"
+        "INSERT INTO x VALUES (1, 1), (1, 2)");
+    CHECK_STR(sql_world_run(w, "SELECT COUNT(*) FROM t"), "1");
+    sql_engine_reset(w->engine, &user.caller);
+    CHECK_STR(sql_world_run(w, "SELECT COUNT(*) FROM t"), "2");
+}
+
 TEST(sql_statements, lists_and_hints_leave_out_a_hidden_topic)
 {
     WORLD(w);

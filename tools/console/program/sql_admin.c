@@ -1,18 +1,39 @@
 /* The calls of sql/common/cluster.h that use librdkafka's admin requests: for topics, and for the members of groups. */
 #include "tools/console/program/sql_cluster.h"
 
-enum { SLICE_MS = 100, BACK_OFF_MS = 50, DELETION_CHECKS = 100, GROUP_TIMEOUT_MS = 3000 };
+enum {
+    SLICE_MS = 100,
+    BACK_OFF_MS = 50,
+    DELETION_CHECKS = 100,
+    GROUP_TIMEOUT_MS = 3000,
+    CREATION_TIMEOUT_MS = 5000,
+    QUOTA_BACK_OFF_MS = 500
+};
 
 struct call {
     struct sql_cluster *cluster;
     const char *action, *name; /* for errors */
     rd_kafka_queue_t *queue;
     rd_kafka_event_t *response;
+    rd_kafka_resp_err_t err; /* of the topic that it creates or deletes */
 };
+
+/* Takes `conf`. */
+static rd_kafka_t *create_consumer(rd_kafka_conf_t *conf, struct sql_error *e)
+{
+    char why[512];
+    rd_kafka_t *consumer = rd_kafka_new(RD_KAFKA_CONSUMER, conf, why, sizeof(why));
+
+    if (!consumer) {
+        rd_kafka_conf_destroy(conf);
+        sql_fail(e, "a client can't start: %s", why);
+    }
+    return consumer;
+}
 
 static struct call begin_call(struct sql_cluster *c, const char *action, const char *name)
 {
-    return (struct call){c, action, name, rd_kafka_queue_new(c->console->rk), NULL};
+    return (struct call){c, action, name, .queue = rd_kafka_queue_new(c->console->rk)};
 }
 
 static bool check_code(const struct call *call, rd_kafka_resp_err_t err, const char *text,
@@ -24,10 +45,17 @@ static bool check_code(const struct call *call, rd_kafka_resp_err_t err, const c
 /* This needs no deadline: librdkafka also sends an event if the request times out. */
 static bool await_response(struct call *call, struct sql_error *e)
 {
-    while (!(call->response = rd_kafka_queue_poll(call->queue, SLICE_MS)))
+    while (!call->response && !(call->response = rd_kafka_queue_poll(call->queue, SLICE_MS)))
         if (sql_cluster_is_interrupted(call->cluster))
             return sql_fail_interrupted(e);
     return check_code(call, rd_kafka_event_error(call->response), NULL, e);
+}
+
+/* A client that is about to be destroyed must be idle, so its call has a short timeout, and isn't interrupted. */
+static void await_response_regardless(struct call *call)
+{
+    while (!call->response)
+        call->response = rd_kafka_queue_poll(call->queue, SLICE_MS);
 }
 
 static void end_call(struct call *call)
@@ -47,15 +75,42 @@ static bool finish_change(struct call *call,
     size_t n = 0;
     const rd_kafka_topic_result_t **results = ok ? get_results(call->response, &n) : NULL;
 
-    if (n > 0 && rd_kafka_topic_result_error(results[0]) != harmless)
-        ok = check_code(call, rd_kafka_topic_result_error(results[0]),
-                        rd_kafka_topic_result_error_string(results[0]), e);
+    call->err = n > 0 ? rd_kafka_topic_result_error(results[0]) : rd_kafka_event_error(call->response);
+    if (n > 0 && call->err != harmless)
+        ok = check_code(call, call->err, rd_kafka_topic_result_error_string(results[0]), e);
     end_call(call);
     return ok;
 }
 
-static bool request_topic(struct sql_cluster *c, const struct sql_topic *topic,
-                          const struct properties *settings, struct sql_error *e)
+/* `client` is the console's, or one for this payer. */
+static bool request_topic(struct sql_cluster *c, rd_kafka_t *client, rd_kafka_NewTopic_t *request,
+                          const char *name, struct sql_error *e)
+{
+    const int64_t began_us = console_now_us();
+    rd_kafka_AdminOptions_t *options = rd_kafka_AdminOptions_new(client, RD_KAFKA_ADMIN_OP_CREATETOPICS);
+    struct call call;
+    bool ok;
+
+    if (c->payer)
+        rd_kafka_AdminOptions_set_request_timeout(options, CREATION_TIMEOUT_MS, NULL, 0);
+    do {
+        call = (struct call){c, "create the topic", name, .queue = rd_kafka_queue_new(client)};
+        rd_kafka_CreateTopics(client, &request, 1, options, call.queue);
+        if (c->payer)
+            await_response_regardless(&call);
+        ok = finish_change(&call, rd_kafka_CreateTopics_result_topics, RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS,
+                           e);
+    } while (!ok && c->payer &&
+             (call.err == RD_KAFKA_RESP_ERR_THROTTLING_QUOTA_EXCEEDED ||
+              call.err == RD_KAFKA_RESP_ERR__TIMED_OUT) &&
+             console_now_us() < began_us + c->timeout_us &&
+             sql_cluster_sleep_until(c, sql_cluster_monotonic_ms(c) + QUOTA_BACK_OFF_MS));
+    rd_kafka_AdminOptions_destroy(options);
+    return ok;
+}
+
+static bool create_topic(struct sql_cluster *c, const struct sql_topic *topic,
+                         const struct properties *settings, struct sql_error *e)
 {
     char why[256];
     rd_kafka_NewTopic_t *request =
@@ -63,15 +118,16 @@ static bool request_topic(struct sql_cluster *c, const struct sql_topic *topic,
 
     if (!request)
         return sql_fail(e, "can't create the topic %s: %s", topic->name, why);
-
-    struct call call = begin_call(c, "create the topic", topic->name);
-
     for (int i = 0; i < settings->n; i++)
         rd_kafka_NewTopic_set_config(request, settings->v[i].name, settings->v[i].value);
-    rd_kafka_CreateTopics(c->console->rk, &request, 1, NULL, call.queue);
+
+    rd_kafka_t *own = c->payer ? create_consumer(sql_cluster_copy_payers_conf(c), e) : NULL;
+    const bool ok = (own || !c->payer) && request_topic(c, own ?: c->console->rk, request, topic->name, e);
+
+    if (own)
+        rd_kafka_destroy(own);
     rd_kafka_NewTopic_destroy(request);
-    return finish_change(&call, rd_kafka_CreateTopics_result_topics, RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS,
-                         e);
+    return ok;
 }
 
 /* It looks first, so that a user whose topics exist needs no right to create them. */
@@ -85,7 +141,7 @@ bool sql_cluster_create_topic(struct sql_cluster *c, const struct sql_topic *top
             return true;
         if (attempt > 0) /* the brokers learn of a new topic a little after the controller */
             sql_cluster_wait(c, BACK_OFF_MS);
-        if (!request_topic(c, topic, settings, e))
+        if (!create_topic(c, topic, settings, e))
             return false;
     }
     return false;
@@ -178,19 +234,6 @@ static bool copy_members(const struct call *call, struct arena *a, struct sql_me
     return true;
 }
 
-/* Takes `conf`. */
-static rd_kafka_t *create_consumer(rd_kafka_conf_t *conf, struct sql_error *e)
-{
-    char why[512];
-    rd_kafka_t *consumer = rd_kafka_new(RD_KAFKA_CONSUMER, conf, why, sizeof(why));
-
-    if (!consumer) {
-        rd_kafka_conf_destroy(conf);
-        sql_fail(e, "the client for a group can't start: %s", why);
-    }
-    return consumer;
-}
-
 void sql_close_group_client(struct sql_cluster *c)
 {
     if (c->group_client)
@@ -199,7 +242,7 @@ void sql_close_group_client(struct sql_cluster *c)
 }
 
 /* librdkafka 2.0 goes on asking a broker that is no longer the group's coordinator. So this request has a client of its own, which is
- * replaced after an error. It isn't interrupted, so that the client is idle then. */
+ * replaced after an error. */
 static bool describe_group(struct sql_cluster *c, const char *group, struct arena *a, struct sql_members *out,
                            struct sql_error *e)
 {
@@ -208,13 +251,12 @@ static bool describe_group(struct sql_cluster *c, const char *group, struct aren
 
     rd_kafka_AdminOptions_t *options =
         rd_kafka_AdminOptions_new(c->group_client, RD_KAFKA_ADMIN_OP_DESCRIBECONSUMERGROUPS);
-    struct call call = {c, "describe the group", group, rd_kafka_queue_new(c->group_client), NULL};
+    struct call call = {c, "describe the group", group, .queue = rd_kafka_queue_new(c->group_client)};
 
     rd_kafka_AdminOptions_set_request_timeout(options, GROUP_TIMEOUT_MS, NULL, 0);
     rd_kafka_DescribeConsumerGroups(c->group_client, &group, 1, options, call.queue);
     rd_kafka_AdminOptions_destroy(options);
-    while (!call.response)
-        call.response = rd_kafka_queue_poll(call.queue, SLICE_MS);
+    await_response_regardless(&call);
 
     const bool ok =
         check_code(&call, rd_kafka_event_error(call.response), NULL, e) && copy_members(&call, a, out, e);

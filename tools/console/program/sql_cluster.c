@@ -41,6 +41,7 @@ struct sql_cluster *sql_cluster_open(struct console *console)
         console_fail(console, "the client can't start: %s", strerror(errno));
         return NULL;
     }
+    c->waits = sql_waits_new(console->heap, sql_cluster_random(c));
     /* The user's file may be that of an application, with its group and its transactional id. */
     sql_conf_set(console->conf, "group.id", NULL);
     sql_conf_set(console->conf, "transactional.id", NULL);
@@ -62,6 +63,7 @@ void sql_cluster_close(struct sql_cluster *c)
     if (!c)
         return;
     sql_cluster_drop_schemas(c);
+    sql_waits_drop(c->waits);
     rd_kafka_conf_destroy(c->conf);
     sql_close_group_client(c);
     bytes_drop(&c->brokers);
@@ -72,8 +74,11 @@ struct sql_cluster *sql_cluster_fork(struct sql_cluster *c)
 {
     struct sql_cluster *fork = heap_alloc(c->console->heap, sizeof(*fork));
 
-    *fork = (struct sql_cluster){
-        .console = c->console, .conf = c->conf, .timeout_us = c->timeout_us, .is_fork = true};
+    *fork = (struct sql_cluster){.console = c->console,
+                                 .conf = c->conf,
+                                 .timeout_us = c->timeout_us,
+                                 .is_fork = true,
+                                 .waits = c->waits};
     bytes_init(&fork->brokers, c->console->heap);
     fork->arrivals = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC); /* without it, each wait takes its whole time */
     return fork;
@@ -83,6 +88,7 @@ void sql_cluster_close_fork(struct sql_cluster *fork)
 {
     if (!fork)
         return;
+    sql_cluster_work_for(fork, (struct sql_identity){0});
     sql_cluster_drop_schemas(fork);
     sql_close_group_client(fork);
     bytes_drop(&fork->brokers);

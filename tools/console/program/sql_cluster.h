@@ -21,11 +21,18 @@ struct sql_cluster {
     atomic_bool is_interrupted;
     rd_kafka_t *group_client;         /* NULL: not needed yet */
     struct sql_schema_cache *schemas; /* NULL: it has none yet */
+    char *payer, *payer_header; /* of sql_cluster_work_for(): a user's name, and a line of HTTP. NULL: none */
+    struct sql_waits *waits;    /* shared with all forks */
 };
 void sql_cluster_drop_schemas(struct sql_cluster *c);
 
 /* Returns a copy of the user's settings, for a client that prints nothing and creates no topic. */
 rd_kafka_conf_t *sql_cluster_copy_conf(struct sql_cluster *c);
+/* The same, for a client whose requests the handle's payer pays for. */
+rd_kafka_conf_t *sql_cluster_copy_payers_conf(struct sql_cluster *c);
+struct sql_waits *sql_waits_new(struct heap *heap, uint64_t seed);
+void sql_waits_drop(struct sql_waits *all);
+void sql_waits_add(struct sql_waits *all, const char *payer, int wait_ms); /* on any thread */
 /* Sets one of librdkafka's own settings to a value that is known to be valid. */
 void sql_conf_set(rd_kafka_conf_t *conf, const char *name, const char *value);
 /* Fails with the text, a colon and what `err` means. The error is retriable if `err` says that the cluster is unavailable. */

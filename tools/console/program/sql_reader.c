@@ -5,6 +5,8 @@
  *         2. All records of a cursor before `next` have been returned.
  * Memory: all cursors share one queue. Fetching pauses while that is full, so a reader holds at most the queue and one decompressed
  *         response from each broker, however many partitions there are. */
+#include "base/text/text.h"
+#include "sql/common/report.h"
 #include "tools/console/program/sql_cluster.h"
 #include <inttypes.h>
 
@@ -56,7 +58,9 @@ static void resume_fetching(struct sql_reader *r)
 
 static bool create_consumer(struct sql_reader *r, struct sql_error *e)
 {
-    rd_kafka_conf_t *conf = sql_cluster_copy_conf(r->cluster);
+    rd_kafka_conf_t *conf = slice_starts_with(SLICE(r->name), SQL_INTERNAL_PREFIX)
+                                ? sql_cluster_copy_conf(r->cluster)
+                                : sql_cluster_copy_payers_conf(r->cluster);
     const char *fetch_bytes = arena_printf(&r->arena, "%d", FETCH_BYTES);
     const uint64_t one = 1;
     char why[512];

@@ -2,7 +2,8 @@
  * a cache of its own, so records with known schemas need no lock.
  *
  * Memory: a cache is emptied when it has grown beyond 32 MiB.
- * Always: after a failure, requests for schemas by their ids take at most half of a handle's time. */
+ * Always: 1. after a failure, requests for schemas by their ids take at most half of a handle's time
+ *         2. of all handles with one payer, only one waits for the client at a time. So one user's backlog doesn't delay another user */
 #include "base/containers/map.h"
 #include "sql/common/registry.h"
 #include "tools/console/program/sql_cluster.h"
@@ -10,7 +11,13 @@
 #include <pthread.h>
 #include <signal.h>
 
-enum { CACHE_BYTES = 32 << 20, TIMEOUT_MS = 5000, PAUSE_MIN_MS = 200, REFUSAL_KEPT_MS = 30000 };
+enum {
+    CACHE_BYTES = 32 << 20,
+    TIMEOUT_MS = 5000,
+    PAUSE_MIN_MS = 200,
+    REFUSAL_KEPT_MS = 30000,
+    PAYER_LOCKS = 64
+};
 
 struct cached_schema {
     struct sql_schema schema;
@@ -30,8 +37,16 @@ struct turn {
     struct registry_client *client;
     struct arena *arena;
     sigset_t blocked; /* the client changes this for its thread */
+    pthread_mutex_t *payer_lock;
 };
 static pthread_mutex_t turn_lock = PTHREAD_MUTEX_INITIALIZER;
+static pthread_mutex_t payer_locks[PAYER_LOCKS] = {[0 ... PAYER_LOCKS - 1] = PTHREAD_MUTEX_INITIALIZER};
+
+static void unlock_turn(const struct turn *t)
+{
+    (void)pthread_mutex_unlock(&turn_lock);
+    (void)pthread_mutex_unlock(t->payer_lock);
+}
 
 void sql_cluster_drop_schemas(struct sql_cluster *c)
 {
@@ -54,31 +69,35 @@ static bool begin_turn(struct sql_cluster *c, struct turn *t, struct sql_error *
         arena_init(&c->schemas->arena, heap, SIZE_MAX);
         map_init(&c->schemas->by_id, heap, sql_cluster_random(c));
     }
-    *t = (struct turn){.arena = &c->schemas->arena};
+    *t = (struct turn){.arena = &c->schemas->arena,
+                       .payer_lock = &payer_locks[map_hash(0, SLICE(c->payer ?: "")) % PAYER_LOCKS]};
+    (void)pthread_mutex_lock(t->payer_lock);
     (void)pthread_mutex_lock(&turn_lock);
     if (sql_cluster_is_interrupted(c)) {
-        (void)pthread_mutex_unlock(&turn_lock);
+        unlock_turn(t);
         sql_fail_interrupted(e);
         return false;
     }
     (void)pthread_sigmask(SIG_SETMASK, NULL, &t->blocked);
     t->client = console_registry(c->console);
     t->client->timeout_ms = TIMEOUT_MS;
+    t->client->header = c->payer_header;
     return true;
 }
 
 /* Returns `ok`. */
 static bool end_turn(struct turn *t, bool ok, const char *what, struct sql_error *e)
 {
-    const struct registry_client *r = t->client;
+    struct registry_client *r = t->client;
 
+    r->header = NULL;
     if (!ok) {
         sql_fail(e, "%s: %s", what, r->why);
         e->retriable = registry_is_unavailable(r) && r->status >= STATUS_UNREACHABLE;
         e->is_denied = r->status == 403;
     }
     (void)pthread_sigmask(SIG_SETMASK, &t->blocked, NULL);
-    (void)pthread_mutex_unlock(&turn_lock);
+    unlock_turn(t);
     return ok;
 }
 

@@ -139,9 +139,17 @@ static void on_delivery(rd_kafka_t *producer, const rd_kafka_message_t *m, void 
         w->last_written = (struct sql_offset){m->partition, m->offset};
 }
 
+static void on_throttle(rd_kafka_t *producer, const char *broker, int32_t id, int wait_ms, void *opaque)
+{
+    const struct sql_writer *w = opaque;
+
+    if (w->cluster->payer && wait_ms > 0)
+        sql_waits_add(w->cluster->waits, w->cluster->payer, wait_ms);
+}
+
 static bool create_producer(struct sql_writer *w, int32_t batch_bytes, struct sql_error *e)
 {
-    rd_kafka_conf_t *conf = sql_cluster_copy_conf(w->cluster);
+    rd_kafka_conf_t *conf = sql_cluster_copy_payers_conf(w->cluster);
     char why[512], batch_size[16];
 
     snprintf(batch_size, sizeof(batch_size), "%d", batch_bytes);
@@ -155,6 +163,7 @@ static bool create_producer(struct sql_writer *w, int32_t batch_bytes, struct sq
     sql_conf_set(conf, "queue.buffering.max.messages", "10000");
     rd_kafka_conf_set_opaque(conf, w);
     rd_kafka_conf_set_dr_msg_cb(conf, on_delivery);
+    rd_kafka_conf_set_throttle_cb(conf, on_throttle);
     w->producer = rd_kafka_new(RD_KAFKA_PRODUCER, conf, why, sizeof(why));
     if (w->producer)
         return true;

@@ -50,6 +50,7 @@ struct sql_cluster *sql_cluster_open(struct console *console)
     sql_conf_set(console->conf, "reconnect.backoff.ms", "20");
     sql_conf_set(console->conf, "reconnect.backoff.max.ms", "1000");
     c->conf = rd_kafka_conf_dup(console->conf);
+    c->idle_writers = sql_idle_writers_new(console->heap);
     rd_kafka_conf_set_log_cb(c->conf, NULL);
     sql_conf_set(c->conf, "log_level", "0");
     if (console_create_client(console, RD_KAFKA_CONSUMER))
@@ -62,6 +63,7 @@ void sql_cluster_close(struct sql_cluster *c)
 {
     if (!c)
         return;
+    sql_idle_writers_drop(c->idle_writers);
     sql_cluster_drop_schemas(c);
     sql_waits_drop(c->waits);
     rd_kafka_conf_destroy(c->conf);
@@ -78,7 +80,8 @@ struct sql_cluster *sql_cluster_fork(struct sql_cluster *c)
                                  .conf = c->conf,
                                  .timeout_us = c->timeout_us,
                                  .is_fork = true,
-                                 .waits = c->waits};
+                                 .waits = c->waits,
+                                 .idle_writers = c->idle_writers};
     bytes_init(&fork->brokers, c->console->heap);
     fork->arrivals = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC); /* without it, each wait takes its whole time */
     return fork;

@@ -13,10 +13,11 @@ void sql_cluster_close(struct sql_cluster *c); /* after its readers and writers;
 struct sql_cluster {
     struct console *console; /* its client sends metadata and admin requests */
     rd_kafka_conf_t *conf;
-    struct bytes brokers; /* their addresses in the latest metadata, with commas and a NUL */
-    uint32_t id_failures; /* chooses the broker that is asked for the ids of topics */
-    int64_t timeout_us;   /* how long a statement waits for an unavailable broker */
-    int arrivals;         /* an eventfd, which librdkafka writes when a reader's queue is no longer empty */
+    struct sql_idle_writers *idle_writers; /* shared with all forks */
+    struct bytes brokers;                  /* their addresses in the latest metadata, with commas and a NUL */
+    uint32_t id_failures;                  /* chooses the broker that is asked for the ids of topics */
+    int64_t timeout_us;                    /* how long a statement waits for an unavailable broker */
+    int arrivals; /* an eventfd, which librdkafka writes when a reader's queue is no longer empty */
     bool is_fork; /* it shares `conf` and the console's client and heap, and changes nothing in the console */
     atomic_bool is_interrupted;
     rd_kafka_t *group_client;         /* NULL: not needed yet */
@@ -44,6 +45,8 @@ bool sql_fail_request(struct sql_cluster *c, struct sql_error *e, const char *ac
 int sql_attempt_ms(int64_t began_us); /* the timeout of the next attempt */
 /* Call it after an attempt has failed with `e`. It backs off, and may replace the error. */
 bool sql_should_retry(struct sql_cluster *c, int64_t began_us, struct sql_error *e);
+struct sql_idle_writers *sql_idle_writers_new(struct heap *heap);
+void sql_idle_writers_drop(struct sql_idle_writers *idle);
 void sql_close_group_client(struct sql_cluster *c);
 bool sql_is_denial(rd_kafka_resp_err_t err);
 bool sql_is_unknown_partition(rd_kafka_resp_err_t err); /* or an unknown topic */

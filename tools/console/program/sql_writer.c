@@ -1,7 +1,21 @@
-/* The writers of sql/common/cluster.h. Each has a producer of its own. */
+/* The writers of sql/common/cluster.h. An open writer has a producer of its own, so that the records of one statement can't fail or delay
+ * those of another.
+ *
+ * Each producer leaves its id in the partitions that it writes to, for a day. So a writer without transactions is kept after it is closed,
+ * if it has no error and no record under way, and the next sql_writer_open() for the same payer takes it again, on any thread. */
+#include "base/containers/list.h"
 #include "tools/console/program/sql_cluster.h"
+#include <pthread.h>
 
 enum { SLICE_MS = 500, ABORT_MS = 2000, TIMEOUT_MS = 30000, POLL_RECORDS = 1024 };
+enum { IDLE_MAX = 64, IDLE_MS = 3600 * 1000 };
+
+struct sql_idle_writers {
+    struct heap *heap;
+    pthread_mutex_t lock;
+    struct list writers; /* the most recently used first */
+    int n;
+};
 
 struct sql_writer {
     struct heap *heap;
@@ -14,6 +28,10 @@ struct sql_writer {
     struct sql_offset last_written;
     bool has_failed;
     struct sql_error failure; /* the first lasting error, or else the first error */
+    bool is_reusable;
+    char *payer;      /* whom its client id names; "": nobody */
+    struct list link; /* while it is idle */
+    int64_t idle_since_us;
 };
 
 /* ---- errors ---- */
@@ -122,6 +140,85 @@ static bool begin_transaction(struct sql_writer *w, struct sql_error *e)
     return check_transaction(w, rd_kafka_begin_transaction(w->producer), e);
 }
 
+/* ---- idle writers ---- */
+
+static void forget_topics(struct sql_writer *w)
+{
+    for (int i = 0; i < w->topics.n; i++)
+        rd_kafka_topic_destroy(w->topics.v[i]);
+    vector_drop(w->heap, &w->topics);
+}
+
+static void free_writer(struct sql_writer *w)
+{
+    forget_topics(w);
+    if (w->producer)
+        rd_kafka_destroy(w->producer);
+    heap_free(w->heap, w->payer);
+    heap_free(w->heap, w);
+}
+
+static struct sql_writer *remove_idle_writer(struct sql_idle_writers *idle, struct sql_writer *w)
+{
+    list_remove(&w->link);
+    idle->n--;
+    return w;
+}
+
+/* NULL: there is none. */
+static struct sql_writer *take_idle_writer(struct sql_cluster *c)
+{
+    struct sql_idle_writers *idle = c->idle_writers;
+    struct sql_writer *w = NULL;
+
+    pthread_mutex_lock(&idle->lock);
+    list_each (it, &idle->writers)
+        if (strcmp(container_of(it, struct sql_writer, link)->payer, c->payer ?: "") == 0) {
+            w = remove_idle_writer(idle, container_of(it, struct sql_writer, link));
+            break;
+        }
+    pthread_mutex_unlock(&idle->lock);
+    if (w)
+        w->cluster = c;
+    return w;
+}
+
+/* The next user looks its topics up again, because a topic may have more partitions by then. */
+static void keep_idle_writer(struct sql_writer *w)
+{
+    struct sql_idle_writers *idle = w->cluster->idle_writers;
+    struct sql_writer *surplus = NULL;
+
+    forget_topics(w);
+    w->cluster = NULL;
+    w->idle_since_us = console_now_us();
+    pthread_mutex_lock(&idle->lock);
+    list_add_first(&idle->writers, &w->link);
+    struct sql_writer *oldest = list_last(&idle->writers, struct sql_writer, link);
+
+    if (++idle->n > IDLE_MAX || w->idle_since_us - oldest->idle_since_us > IDLE_MS * 1000ll)
+        surplus = remove_idle_writer(idle, oldest);
+    pthread_mutex_unlock(&idle->lock);
+    if (surplus)
+        free_writer(surplus);
+}
+
+struct sql_idle_writers *sql_idle_writers_new(struct heap *heap)
+{
+    struct sql_idle_writers *idle = heap_alloc(heap, sizeof(*idle));
+
+    *idle = (struct sql_idle_writers){.heap = heap, .lock = PTHREAD_MUTEX_INITIALIZER};
+    list_init(&idle->writers);
+    return idle;
+}
+
+void sql_idle_writers_drop(struct sql_idle_writers *idle)
+{
+    list_each_safe (it, &idle->writers)
+        free_writer(container_of(it, struct sql_writer, link));
+    heap_free(idle->heap, idle);
+}
+
 /* ---- the writer ---- */
 
 int32_t sql_partition_of_key(struct slice key, int32_t partitions)
@@ -174,8 +271,14 @@ static bool create_producer(struct sql_writer *w, int32_t batch_bytes, struct sq
 struct sql_writer *sql_writer_open_limited(struct sql_cluster *c, const char *transactional_id,
                                            int32_t batch_bytes, struct sql_error *e)
 {
-    struct sql_writer *w = heap_alloc(c->console->heap, sizeof(*w));
+    const bool is_reusable = !transactional_id && batch_bytes == SQL_BATCH_BYTES;
+    struct sql_writer *w = is_reusable ? take_idle_writer(c) : NULL;
 
+    if (w)
+        return w;
+    w = heap_alloc(c->console->heap, sizeof(*w));
+    w->is_reusable = is_reusable;
+    w->payer = heap_str(c->console->heap, SLICE(c->payer ?: ""));
     w->heap = c->console->heap;
     w->cluster = c;
     w->transactional_id = transactional_id;
@@ -271,10 +374,8 @@ void sql_writer_close(struct sql_writer *w)
         return;
     if (w->in_transaction) /* if this fails, the next writer or the transaction's timeout aborts it */
         rd_kafka_error_destroy(rd_kafka_abort_transaction(w->producer, ABORT_MS));
-    for (int i = 0; i < w->topics.n; i++)
-        rd_kafka_topic_destroy(w->topics.v[i]);
-    vector_drop(w->heap, &w->topics);
-    if (w->producer)
-        rd_kafka_destroy(w->producer);
-    heap_free(w->heap, w);
+    if (w->is_reusable && w->producer && !w->has_failed && rd_kafka_outq_len(w->producer) == 0)
+        keep_idle_writer(w);
+    else
+        free_writer(w);
 }

@@ -157,7 +157,7 @@ $(B)/wire_gen: $(call obj,tests/interop/wire/wire_gen.c tests/wire/random.c $(UV
 	$(CC) $(ALL_LDFLAGS) $^ -o $@ $(LIBS)
 
 FUZZ_WITH = $(call obj,$(SIM_SRC) $(MEMORY_CLUSTER_SRC) tests/unit/broker/services/registry/registry_world.c) $(LIB)
-$(B)/fuzz_sql $(B)/canary_sql: LIBS += $(SQL_LIBS)
+$(B)/fuzz_sql $(B)/canary_sql $(B)/fuzz_http2 $(B)/canary_http2: LIBS += $(SQL_LIBS)
 COMPARISONS := $(foreach n,1 2 4 8,__sanitizer_cov_trace_cmp$(n) __sanitizer_cov_trace_const_cmp$(n)) __sanitizer_cov_trace_switch
 $(B)/fuzz_requests $(B)/canary_requests: private ALL_LDFLAGS += $(foreach f,$(COMPARISONS),-Wl,--defsym=$(f)=ignore_comparison)
 $(B)/fuzz_%: tests/fuzz/fuzz_%.c $(wildcard tests/fuzz/*.h) $(FUZZ_WITH)

@@ -473,9 +473,7 @@ static bool upgrade(struct exchange *x, struct slice settings)
     struct http_conn *c = x->conn;
     struct session *s = new_session(c);
 
-    /* The library reports the settings as a frame, and has ended the session if they are invalid. */
-    if (nghttp2_session_upgrade2(s->library, settings.p, settings.len, false, NULL) != 0 ||
-        !nghttp2_session_want_read(s->library)) {
+    if (nghttp2_session_upgrade2(s->library, settings.p, settings.len, false, NULL) != 0) {
         drop_session(s);
         return false;
     }

@@ -514,7 +514,9 @@ bool http_peer_name(const struct http_request *r, struct bytes *to)
 
 bool http_waits_for_client(const struct http_request *r)
 {
-    return exchange_of(r)->state == READING_BODY || exchange_of(r)->is_sending;
+    const struct exchange *x = exchange_of(r);
+
+    return x->state == READING_BODY || (x->state == SERVING && x->on_more) || x->is_sending;
 }
 
 void http_watch_client(struct http_request *r, void (*on_gone)(struct http_request *r))

@@ -71,7 +71,8 @@ void http_stop(struct http *h, struct msg *call);
 void http_drop(struct http *h);
 
 bool http_peer_name(const struct http_request *r, struct bytes *to); /* stream_peer_name(), inside admit() */
-bool http_waits_for_client(const struct http_request *r); /* to send the body, or to read the response */
+bool http_waits_for_client(
+    const struct http_request *r); /* to send the body before the response, or to read the response */
 void http_abort(
     struct http_request *r); /* closes its connection or stream; the request ends in a later callback */
 /* For a serve() that takes long: `on_gone` runs if the client closes its half of the connection, or resets the stream, before the

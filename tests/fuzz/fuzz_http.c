@@ -8,6 +8,7 @@ static const char *const parts[] = {
     "POST /echo HTTP/1.1\r\n",
     "POST /echo HTTP/1.1\r\nContent-Length: 3\r\n",
     "POST /echo HTTP/1.1\r\nTransfer-Encoding: chunked\r\n",
+    "POST /stream HTTP/1.1\r\n",
     "GET /pieces HTTP/1.1\r\n",
     "GET /live HTTP/1.1\r\n",
     "GET /pieces?a=%",

@@ -34,6 +34,15 @@ def test_objects(rule):
     fail_for(rule(objects))
 
 
+def test_the_broker_links_no_library_of_the_console():
+    """Only weir-console loads nghttp2, SQLite, librdkafka and libedit, so a flaw in one of them can't reach a broker."""
+    def count_loaded(program):
+        loaded = run("ldd", BUILD / "opt" / program).stdout
+        return sum(name in loaded for name in ("libnghttp2", "libsqlite3", "librdkafka", "libedit"))
+
+    assert (count_loaded("weir"), count_loaded("weir-console")) == (0, 4)
+
+
 def test_no_two_files_define_the_same_name():
     """From a library, the linker takes the first definition of a name that it finds, and reports no second one."""
     rows = [line.split() for line in run("nm", "--extern-only", "--defined-only", BUILD / "opt/libweir.a").stdout.splitlines()]

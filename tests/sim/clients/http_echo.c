@@ -40,6 +40,31 @@ static void serve_pieces(struct http_request *r)
     http_respond_in_pieces(r, HTTP_TEXT, &p->body);
 }
 
+struct mirror {
+    struct http_body body;
+    struct http_request *request;
+};
+
+static bool mirror_body(struct http_body *body, struct bytes *to)
+{
+    struct http_request *r = container_of(body, struct mirror, body)->request;
+
+    return slice_is(r->path, "/hold") || http_take_body(r, to, http_resume);
+}
+
+static void end_mirror(struct http_body *body)
+{
+    (void)body; /* it lies in the request's arena */
+}
+
+static void serve_mirror(struct http_request *r)
+{
+    struct mirror *m = arena_alloc(&r->arena, sizeof(*m));
+
+    *m = (struct mirror){{.more = mirror_body, .end = end_mirror, .is_live = true, .marks_end = true}, r};
+    http_respond_in_pieces(r, HTTP_TEXT, &m->body);
+}
+
 struct delay {
     struct timer timer;
     struct http_request *request;
@@ -72,16 +97,24 @@ static const struct http_route routes[] = {
     {"POST", "/echo", serve_echo, ECHO_BODY_MAX, NULL},
     {"GET", "/pieces", serve_pieces, 0, NULL},
     {"GET", "/live", serve_pieces, 0, NULL},
+    {"POST", "/stream", serve_mirror, HTTP_STREAMED, NULL},
+    {"POST", "/hold", serve_mirror, HTTP_STREAMED, NULL},
     {0},
 };
 
-void http_echo_init(struct http_world *w)
+void http_echo_init_http2(struct http_world *w, const struct http_protocol *http2, int conns_max)
 {
     http_world_init(w, &(struct http_options){.routes = routes,
                                               .admit = admit,
                                               .arg = w,
                                               .headers = "",
                                               .not_found = "none",
-                                              .conns_max = 2,
+                                              .conns_max = conns_max,
+                                              .http2 = http2,
                                               .head_max = ECHO_HEAD_MAX});
+}
+
+void http_echo_init(struct http_world *w)
+{
+    http_echo_init_http2(w, NULL, 2);
 }

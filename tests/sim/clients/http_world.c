@@ -15,7 +15,7 @@ static struct slice get_buffer(struct sock *s)
 {
     struct http_world *w = container_of(s, struct http_world, sock);
 
-    return slice_of(w->buffer, sizeof(w->buffer));
+    return w->is_deaf ? SLICE_NULL : slice_of(w->buffer, sizeof(w->buffer));
 }
 
 static void on_received(struct sock *s, size_t len)

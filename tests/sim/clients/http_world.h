@@ -12,6 +12,7 @@ struct http_world {
     struct msg stop;
     struct sock sock;
     bool is_connected;
+    bool is_deaf; /* the client stops reading, for good */
     struct slice sending;
     struct bytes received; /* on the current connection */
     uint8_t buffer[4096];

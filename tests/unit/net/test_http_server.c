@@ -130,6 +130,34 @@ TEST(http_server, a_live_body_ends_with_its_connection)
     http_world_drop(&w);
 }
 
+/* A streamed body reaches its route in parts, without a time limit. */
+TEST(http_server, streams_a_body)
+{
+    struct http_world w;
+
+    http_echo_init(&w);
+    CHECK(strstr(
+        http_world_send(&w, SLICE("POST /stream HTTP/1.1\r\n" CHUNKED "\r\n2\r\nab\r\n"), 2 * HTTP_IDLE_MS),
+        "\r\nab\r\n"));
+    CHECK(strstr(http_world_send(&w, SLICE("1\r\nc\r\n0\r\n\r\n"), 10), "\r\nc\r\n0\r\n\r\n"));
+    CHECK(!w.is_connected);
+    http_world_drop(&w);
+}
+
+/* The server stops reading while a route doesn't take its streamed body. */
+TEST(http_server, a_streamed_body_waits_for_its_route)
+{
+    struct http_world w;
+
+    http_echo_init(&w);
+    (void)http_world_send(&w, SLICE("POST /hold HTTP/1.1\r\nContent-Length: 999999999\r\n\r\n"), 10);
+    (void)http_world_send(
+        &w, slice_of(heap_alloc(io_heap(w.client), 4 * HTTP_UNTAKEN_MAX), 4 * HTTP_UNTAKEN_MAX), 10000);
+    CHECK(heap_used(io_heap(w.server)) > HTTP_UNTAKEN_MAX &&
+          heap_used(io_heap(w.server)) < 3 * HTTP_UNTAKEN_MAX);
+    http_world_drop(&w);
+}
+
 /* A server that stops waits for a request that its owner still has. */
 TEST(http_server, stops_during_an_admission)
 {

@@ -1,6 +1,7 @@
 /* Takes statements from a text, and calls the function of statements/ for each. */
 #include "sql/engine.h"
 #include "sql/running/run.h"
+#include "sql/statements/json_row.h"
 #include "sql/statements/settings.h"
 #include "sql/statements/statements.h"
 #include "sql/syntax/parse.h"
@@ -195,6 +196,19 @@ bool sql_engine_execute(struct sql_engine *engine, struct arena *a, const struct
     return execute(
         &engine->session,
         &(struct sql_run){.arena = a, .statement = statement, .output = output, .outcome = outcome, .e = e});
+}
+
+bool sql_engine_insert_json(struct sql_engine *engine, struct arena *a, struct slice target,
+                            struct sql_json_rows *rows, struct sql_error *e)
+{
+    const struct sql_statement insert = {.kind = SQL_STATEMENT_INSERT_VALUES,
+                                         .name = sql_json_name(a, target)};
+    struct sql_outcome outcome;
+
+    rows->n_written = 0;
+    return execute(
+        &engine->session,
+        &(struct sql_run){.arena = a, .statement = &insert, .json_rows = rows, .outcome = &outcome, .e = e});
 }
 
 /* ---- a text of statements ---- */

@@ -37,3 +37,7 @@ const struct sql_statement *sql_engine_parse(struct sql_engine *engine, struct a
  * Others may call its `notice` and `progress`. The outcome is valid until the next call of the engine. */
 bool sql_engine_execute(struct sql_engine *engine, struct arena *a, const struct sql_statement *statement,
                         struct sql_output *output, struct sql_outcome *outcome, struct sql_error *e);
+/* As INSERT … VALUES into a declared stream or table, but the rows before a wrong one are written. Without rows, it only checks the target
+ * and the caller's rights. */
+bool sql_engine_insert_json(struct sql_engine *engine, struct arena *a, struct slice target,
+                            struct sql_json_rows *rows, struct sql_error *e);

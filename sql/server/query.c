@@ -6,8 +6,7 @@
 #include "sql/types/calendar.h"
 #include <inttypes.h>
 
-#define V1        "application/vnd.ksql.v1+json"
-#define DELIMITED "application/vnd.ksqlapi.delimited.v1"
+#define V1 "application/vnd.ksql.v1+json"
 
 enum { NOTICES_MAX = 8192 };
 
@@ -19,9 +18,9 @@ struct layout {
 static const struct layout ENVELOPE_ARRAY = {"application/json", true, "[", ",\n", "", "]"};
 /* Clients read a push query line by line, so a row ends its line at once. A final message follows the last comma. */
 static const struct layout ENDLESS_ENVELOPE_ARRAY = {"application/json", true, "[", "", ",\n", "]"};
-static const struct layout ENVELOPE_LINES = {DELIMITED, true, "", "", "\n", ""};
+static const struct layout ENVELOPE_LINES = {SQL_REST_DELIMITED, true, "", "", "\n", ""};
 static const struct layout ROW_ARRAY = {"application/json", false, "[", ",", "", "]"};
-static const struct layout ROW_LINES = {DELIMITED, false, "", "", "\n", ""};
+static const struct layout ROW_LINES = {SQL_REST_DELIMITED, false, "", "", "\n", ""};
 
 struct response {
     struct sql_output output;
@@ -263,12 +262,12 @@ static void serve_query(struct sql_job *job, const struct layout *layout)
 
 void sql_rest_query(struct sql_job *job)
 {
-    serve_query(job, strstr(job->accept, DELIMITED) ? &ENVELOPE_LINES : &ENVELOPE_ARRAY);
+    serve_query(job, strstr(job->accept, SQL_REST_DELIMITED) ? &ENVELOPE_LINES : &ENVELOPE_ARRAY);
 }
 
 void sql_rest_query_stream(struct sql_job *job)
 {
-    if (strstr(job->accept, DELIMITED) || !strstr(job->accept, "json"))
+    if (sql_rest_accepts_lines(job))
         serve_query(job, &ROW_LINES);
     else
         serve_query(job, strstr(job->accept, V1) ? &ENVELOPE_ARRAY : &ROW_ARRAY);

@@ -110,24 +110,41 @@ static bool catch_up(struct sql_job *job, int64_t version)
 }
 
 /* The older and the newer endpoints name their arguments differently, and their documents mix the names up. So both count everywhere. */
-bool sql_rest_read_arguments(struct sql_job *job, struct slice *statements)
+static bool read_arguments(struct sql_job *job, struct slice json, bool has_target, struct slice *out)
 {
     struct doc_outcome outcome;
     struct arena scratch; /* a push query keeps the job's arena, and a tree is far larger than its text */
 
     arena_init(&scratch, job->arena.heap, SIZE_MAX);
 
-    const struct doc *body = doc_parse(&scratch, job->body, NULL, &outcome);
-    const char *text = doc_str(doc_get(body, "ksql") ?: doc_get(body, "sql"));
+    const struct doc *body = doc_parse(&scratch, json, NULL, &outcome);
+    const char *text = doc_str(has_target ? doc_get(body, "target") : doc_get(body, "ksql") ?: doc_get(body, "sql"));
     const int64_t version = doc_int_or_zero(doc_get(body, "commandSequenceNumber"));
     struct sql_error e;
-    const bool ok = (body || sql_fail(&e, "the body isn't JSON: %s", outcome.why)) &&
-                    (text || sql_fail(&e, "the body must have the statements in \"ksql\" or \"sql\"")) &&
-                    apply_map(job, body, "streamsProperties", sql_engine_set, &e) &&
-                    apply_map(job, body, "properties", sql_engine_set, &e) &&
-                    apply_map(job, body, "sessionVariables", sql_engine_define, &e);
+    const bool ok =
+        (body || sql_fail(&e, "the body isn't JSON: %s", outcome.why)) &&
+        (text || sql_fail(&e, has_target ? "the first line must name a stream or a table in \"target\""
+                                         : "the body must have the statements in \"ksql\" or \"sql\"")) &&
+        apply_map(job, body, "streamsProperties", sql_engine_set, &e) &&
+        apply_map(job, body, "properties", sql_engine_set, &e) &&
+        apply_map(job, body, "sessionVariables", sql_engine_define, &e);
 
-    *statements = arena_copy(&job->arena, SLICE(text ?: ""));
+    *out = arena_copy(&job->arena, SLICE(text ?: ""));
     arena_drop(&scratch);
     return ok ? catch_up(job, version) : sql_rest_fail(job, sql_rest_describe_error(job, &e, SLICE_NULL));
+}
+
+bool sql_rest_read_arguments(struct sql_job *job, struct slice *statements)
+{
+    return read_arguments(job, job->body, false, statements);
+}
+
+bool sql_rest_read_target(struct sql_job *job, struct slice line, struct slice *target)
+{
+    return read_arguments(job, line, true, target);
+}
+
+bool sql_rest_accepts_lines(const struct sql_job *job)
+{
+    return strstr(job->accept, SQL_REST_DELIMITED) || !strstr(job->accept, "json");
 }

@@ -5,10 +5,12 @@
 #include "base/version.h"
 #include "sql/server/commands.h"
 #include "sql/server/rest.h"
+#include "sql/statements/settings.h"
 
-enum { CONNS_MAX = 1024, HEAD_MAX = 16 << 10, BODY_MAX = 1 << 20 };
+enum { CONNS_MAX = 1024, HEAD_MAX = 16 << 10 };
 
-#define COMMAND_PATH "/status/{object}/{name}/{action}"
+#define COMMAND_PATH  "/status/{object}/{name}/{action}"
+#define PROPERTY_PATH "/is_valid_property/{name}"
 #define HEADERS                                                                                              \
     "Content-Security-Policy: default-src 'none'; frame-ancestors 'none'\r\nCross-Origin-Resource-Policy: "  \
     "same-origin\r\n"
@@ -98,6 +100,18 @@ static void serve_command(struct http_request *r)
         respond_text(r, 404, "You have lately sent this server no command with that id.");
 }
 
+/* ksqlDB's CLI asks before each SET. Removing a setting fails only if there is no such name. */
+static void serve_property_check(struct http_request *r)
+{
+    const char *name = arena_str(&r->arena, http_path_part(r, PROPERTY_PATH, "{name}"));
+    struct sql_error e;
+
+    if (sql_settings_put(r->arena.heap, &(struct properties){0}, name, NULL, &e))
+        http_respond(r, 200, "application/json", SLICE("true"));
+    else
+        respond_text(r, 400, e.message);
+}
+
 /* ---- access ---- */
 
 /* The server has no pages, so every origin is another site. Browsers send Origin with every POST. */
@@ -131,9 +145,6 @@ static void admit_caller(struct http_request *r, const char *principal)
     r->state = (void *)principal;
     if (is_post && routes->is_headless)
         respond_text(r, 403, "This server runs the queries of a file, and takes no statements.");
-    else if (is_post && slice_is(r->path, "/inserts-stream"))
-        respond_error(r, SQL_REST_NEEDS_HTTP_2,
-                      "This endpoint needs HTTP/2, which weir lacks. Send INSERT INTO ... VALUES to /ksql.");
     else if (!r->route || r->route->serve != sql_workers_serve)
         http_admit(r);
     else if (!are_rights_known(routes, &e))
@@ -167,11 +178,13 @@ static const struct http_route table[] = {
     {"GET", "/healthcheck", serve_health, 0, NULL},
     {"GET", "/status", serve_commands, 0, NULL},
     {"GET", COMMAND_PATH, serve_command, 0, NULL},
+    {"GET", PROPERTY_PATH, serve_property_check, 0, NULL},
     {"GET", "/metrics", JOB(0, sql_rest_metrics, .ends_with_client = true)},
-    {"POST", "/ksql", JOB(BODY_MAX, sql_rest_ksql)},
-    {"POST", "/query", JOB(BODY_MAX, sql_rest_query, .ends_with_client = true)},
-    {"POST", "/query-stream", JOB(BODY_MAX, sql_rest_query_stream, .ends_with_client = true)},
-    {"POST", "/close-query", JOB(BODY_MAX, sql_rest_close_query)},
+    {"POST", "/ksql", JOB(SQL_REST_BODY_MAX, sql_rest_ksql)},
+    {"POST", "/query", JOB(SQL_REST_BODY_MAX, sql_rest_query, .ends_with_client = true)},
+    {"POST", "/query-stream", JOB(SQL_REST_BODY_MAX, sql_rest_query_stream, .ends_with_client = true)},
+    {"POST", "/inserts-stream", JOB(HTTP_STREAMED, sql_rest_inserts_stream)},
+    {"POST", "/close-query", JOB(SQL_REST_BODY_MAX, sql_rest_close_query)},
     {0},
 };
 /* clang-format on */

@@ -64,13 +64,15 @@ struct job {
     bool has_piece;
     int64_t began_at;
     struct http_body body;
-    struct timer stall;
+    struct timer stall, body_wait;
+    bool waits_for_body, has_whole_body;
     /* The worker's. */
     struct sql_caller caller;
     char host[IP_TEXT_MAX];
     VECTOR(const char *) read_topics;
     struct sql_error reason; /* for which the worker has interrupted itself */
     int64_t first_statement_ms, began_computing_ms;
+    struct bytes *body_to;   /* the loop appends to it while the worker waits for the body */
     const char *id_to_close; /* the loop clears it if there is such a job */
 };
 
@@ -278,6 +280,38 @@ static void on_endless(struct msg *msg)
     wake_worker(w);
 }
 
+static void end_body_wait(struct timer *timer)
+{
+    struct job *j = container_of(timer, struct job, body_wait);
+
+    timer_stop(timer);
+    j->waits_for_body = false;
+    wake_worker(j->worker);
+}
+
+static void take_body(struct http_request *r)
+{
+    struct job *j = r->state;
+
+    if (!j->waits_for_body)
+        return;
+    const size_t len = j->body_to->len;
+
+    j->has_whole_body = !http_take_body(r, j->body_to, take_body);
+    if (j->has_whole_body || j->body_to->len > len)
+        end_body_wait(&j->body_wait);
+}
+
+static void on_body_wanted(struct msg *msg)
+{
+    struct job *j = container_of(msg, struct worker, msg)->job;
+
+    j->waits_for_body = true;
+    timer_set(j->all->loop, &j->body_wait, loop_now(j->all->loop) + SQL_BODY_WAIT_MS * NS_PER_MS);
+    if (j->request)
+        take_body(j->request);
+}
+
 static void on_close_query(struct msg *msg)
 {
     struct worker *w = container_of(msg, struct worker, msg);
@@ -390,6 +424,22 @@ static int64_t computed_ms(void)
     return spent.tv_sec * INT64_C(1000) + spent.tv_nsec / NS_PER_MS;
 }
 
+static bool become_endless(struct job *j, struct sql_error *e)
+{
+    if (j->kind != JOB_ENDLESS)
+        call_loop(j->worker, on_endless);
+    return j->kind == JOB_ENDLESS ||
+           sql_fail(e, "too many push queries and streams of inserts are running on this "
+                       "server; end one, and try again");
+}
+
+static void send_output(struct job *j)
+{
+    call_loop(j->worker, on_flush);
+    j->public.out.len = 0;
+    j->public.has_flushed = true;
+}
+
 void sql_job_flush(struct sql_job *job)
 {
     struct job *j = container_of(job, struct job, public);
@@ -398,11 +448,8 @@ void sql_job_flush(struct sql_job *job)
         (job->out.len >= SQL_SHORT_BYTES || computed_ms() - j->began_computing_ms >= SQL_SHORT_MS) &&
         !become_long(j, &j->reason))
         sql_cluster_set_interrupted(job->cluster, true);
-    if (job->out.len > 0 && j->kind >= JOB_LONG) {
-        call_loop(j->worker, on_flush);
-        job->out.len = 0;
-        job->has_flushed = true;
-    }
+    if (job->out.len > 0 && j->kind >= JOB_LONG)
+        send_output(j);
     if (j->has_lost_client)
         sql_cluster_set_interrupted(job->cluster, true);
     for (int i = 0; i < j->read_topics.n; i++)
@@ -419,11 +466,29 @@ bool sql_job_allow_statement(struct sql_job *job, const struct sql_statement *s,
 
     j->read_topics.n = 0;
     j->first_statement_ms = j->first_statement_ms ?: now_ms;
-    if (!is_endless || j->kind == JOB_ENDLESS)
-        return now_ms - j->first_statement_ms < SQL_SHORT_MS || become_long(j, e);
-    call_loop(j->worker, on_endless);
-    return j->kind == JOB_ENDLESS ||
-           sql_fail(e, "too many push queries are running on this server; end one, and try again");
+    if (is_endless)
+        return become_endless(j, e);
+    return now_ms - j->first_statement_ms < SQL_SHORT_MS || become_long(j, e);
+}
+
+bool sql_job_take_body(struct sql_job *job, struct bytes *to)
+{
+    struct job *j = container_of(job, struct job, public);
+
+    j->body_to = to;
+    call_loop(j->worker, on_body_wanted);
+    return !j->has_whole_body;
+}
+
+bool sql_job_begin_endless_response(struct sql_job *job, struct sql_error *e)
+{
+    struct job *j = container_of(job, struct job, public);
+
+    if (!become_endless(j, e))
+        return false;
+    if (!job->has_flushed)
+        send_output(j);
+    return true;
 }
 
 bool sql_job_close_query(struct sql_job *job, const char *id)
@@ -570,7 +635,8 @@ void sql_workers_admit(struct sql_workers *all, struct http_request *r, const ch
         .handler = r->route->data,
         .request = r,
         .body = {.more = take_piece, .end = on_body_ended, .is_live = true, .marks_end = true},
-        .stall.fire = on_stall};
+        .stall.fire = on_stall,
+        .body_wait.fire = end_body_wait};
     arena_init(&j->public.arena, heap, SIZE_MAX);
     ip_text(r->peer.ip, j->host);
     j->public.principal = arena_str(&j->public.arena, SLICE(principal));

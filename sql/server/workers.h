@@ -58,6 +58,12 @@ void sql_job_flush(struct sql_job *job);
 /* Call it before a statement runs. A push query or PRINT fails here if too many are running, and so may a long script. */
 bool sql_job_allow_statement(struct sql_job *job, const struct sql_statement *statement, struct sql_error *e);
 bool sql_job_has_right(struct sql_job *job, enum sql_right right, const char *topic, struct sql_error *e);
+/* For a route with HTTP_STREAMED: appends what has arrived of the body, and waits up to SQL_BODY_WAIT_MS if that is nothing. False: the
+ * body has ended. */
+enum { SQL_BODY_WAIT_MS = 200 };
+bool sql_job_take_body(struct sql_job *job, struct bytes *to);
+/* Takes a place among the push queries, unless the job has one, and sends the head of the response. */
+bool sql_job_begin_endless_response(struct sql_job *job, struct sql_error *e);
 /* Interrupts that job; false: the caller has none such. */
 bool sql_job_close_query(struct sql_job *job, const char *id);
 /* Replaces an interruption by its reason, such as that the caller has lost a right. */

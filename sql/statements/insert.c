@@ -1,6 +1,8 @@
-/* INSERT that runs once. It makes all its records before it writes the first, so a wrong row writes nothing. */
+/* INSERT that runs once. It makes all its records before it writes the first, so a wrong row writes nothing. Only rows in JSON
+ * are written up to the wrong one, because they are part of a stream whose earlier rows are written already. */
 #include "base/containers/list.h"
 #include "sql/formats/codec.h"
+#include "sql/statements/json_row.h"
 #include "sql/statements/statements.h"
 
 enum { INSERT_MIB_MAX = 64, COLUMNS_MAX = 2000 };
@@ -23,13 +25,13 @@ static bool add_record(struct insert *in, struct sql_record record, struct sql_e
 
     record.key = arena_copy(a, record.key);
     record.value = arena_copy(a, record.value);
-    *vector_add(a, &in->records) = record;
     arena_reset(&in->context.scratch);
     if (a->used > INSERT_MIB_MAX << 20)
         return sql_fail(e,
                         "the records of one INSERT must fit into %d MiB of memory; use CREATE STREAM … AS "
                         "SELECT for more",
                         INSERT_MIB_MAX);
+    *vector_add(a, &in->records) = record;
     return !sql_cluster_is_interrupted(in->run->cluster) || sql_fail_interrupted(e);
 }
 
@@ -113,8 +115,8 @@ static bool has_slot(const struct slots *slots, int slot)
     return false;
 }
 
-static bool add_named_slot(struct sql_run *r, const struct sql_source *target, struct sql_name name,
-                           struct slots *slots)
+/* -1: the key and the value have no such column. */
+static int find_slot(const struct sql_source *target, struct sql_name name)
 {
     int slot = strcmp(name.text, "ROWTIME") == 0 ? target->columns.n : -1;
     enum sql_fit best = slot < 0 ? SQL_FIT_NONE : SQL_FIT_EXACT;
@@ -127,12 +129,29 @@ static bool add_named_slot(struct sql_run *r, const struct sql_source *target, s
             slot = i;
         }
     }
+    return slot;
+}
+
+static bool add_named_slot(struct sql_run *r, const struct sql_source *target, struct sql_name name,
+                           struct slots *slots)
+{
+    const int slot = find_slot(target, name);
+
     if (slot < 0)
         return sql_fail_at(r->e, name.place, "%s has no column %s in its key or value", target->name,
                            name.text);
     if (has_slot(slots, slot))
         return sql_fail_at(r->e, name.place, "the column %s is named twice", name.text);
     *vector_add(r->arena, slots) = slot;
+    return true;
+}
+
+static bool check_key_is_named(struct sql_run *r, const struct sql_source *target, const struct slots *slots)
+{
+    for (int i = 0; target->is_table && i < target->columns.n; i++)
+        if (target->columns.v[i].part == SQL_IN_KEY && !has_slot(slots, i))
+            return sql_fail_at_name(r, "%s is a table, so each row needs its key %s", target->name,
+                                    target->columns.v[i].field.name);
     return true;
 }
 
@@ -144,26 +163,36 @@ static bool find_slots(struct sql_run *r, const struct sql_source *target, struc
     for (int i = 0; i < names->n; i++)
         if (!add_named_slot(r, target, names->v[i], slots))
             return false;
-    for (int i = 0, keys = 0; i < target->columns.n; i++) {
+    for (int i = 0, keys = 0; names->n == 0 && i < target->columns.n; i++) {
         const struct sql_column *column = &target->columns.v[i];
 
-        if (names->n == 0 && column->part != SQL_IN_HEADERS)
+        if (column->part != SQL_IN_HEADERS)
             *vector_insert(r->arena, slots, column->part == SQL_IN_KEY ? keys++ : slots->n) = i;
-        else if (target->is_table && column->part == SQL_IN_KEY && !has_slot(slots, i))
-            return sql_fail_at_name(r, "%s is a table, so each row needs its key %s", target->name,
-                                    column->field.name);
     }
-    return true;
+    return check_key_is_named(r, target, slots);
+}
+
+/* `values` has one for each column, and then ROWTIME. */
+static bool encode_values(struct insert *in, const struct sql_source *target, struct sql_encoder *encoder,
+                          const struct sql_value *values)
+{
+    struct sql_run *r = in->run;
+    struct sql_change change = {.values = values, .timestamp = in->context.now_ms};
+    struct sql_record record;
+
+    if (!take_timestamp(&values[target->columns.n], &change.timestamp, r->e) ||
+        !sql_encode(encoder, &change, &record, r->e))
+        return false;
+    if (target->is_table && !record.key.p)
+        return sql_fail_at_name(r, "%s is a table, so its key can't be NULL", target->name);
+    return add_record(in, record, r->e);
 }
 
 static bool encode_row(struct insert *in, const struct sql_source *target, struct sql_encoder *encoder,
                        const struct slots *slots, const struct sql_nodes *row)
 {
-    struct sql_run *r = in->run;
     const int n = target->columns.n;
     struct sql_value *values = arena_alloc(&in->context.scratch, (n + 1) * sizeof(*values));
-    struct sql_change change = {.values = values, .timestamp = in->context.now_ms};
-    struct sql_record record;
 
     for (int i = 0; i < row->n; i++) {
         const struct sql_type *type = slots->v[i] < n ? target->columns.v[slots->v[i]].field.type : NULL;
@@ -171,11 +200,38 @@ static bool encode_row(struct insert *in, const struct sql_source *target, struc
         if (!evaluate(in, row->v[i], &type, &values[slots->v[i]]))
             return false;
     }
-    if (!take_timestamp(&values[n], &change.timestamp, r->e) || !sql_encode(encoder, &change, &record, r->e))
-        return false;
-    if (target->is_table && !record.key.p)
-        return sql_fail_at_name(r, "%s is a table, so its key can't be NULL", target->name);
-    return add_record(in, record, r->e);
+    return encode_values(in, target, encoder, values);
+}
+
+/* As in ksqlDB, a member without a column is left out. */
+static bool encode_json_row(struct insert *in, const struct sql_source *target, struct sql_encoder *encoder,
+                            struct slice text)
+{
+    struct sql_run *r = in->run;
+    struct arena *a = &in->context.scratch;
+    const int n = target->columns.n;
+    const struct doc *row = doc_parse(a, text, &(struct doc_options){.allows_nul = true}, NULL);
+    struct sql_value *values = arena_alloc(a, (n + 1) * sizeof(*values));
+    struct slots slots = {0};
+
+    if (!doc_is(row, DOC_OBJECT))
+        return sql_fail(r->e, "a row must be a JSON object on one line");
+    for (int i = 0; i < row->n; i++) {
+        const int slot = find_slot(target, sql_json_name(a, row->v[i].name));
+
+        if (slot < 0)
+            continue;
+        const struct sql_field column =
+            slot < n ? target->columns.v[slot].field
+                     : (struct sql_field){.name = "ROWTIME", .type = sql_type_of(SQL_TIMESTAMP)};
+
+        if (has_slot(&slots, slot))
+            return sql_fail(r->e, "the column %s is named twice", column.name);
+        *vector_add(a, &slots) = slot;
+        if (!sql_json_value(a, &row->v[i], column.type, &values[slot]))
+            return sql_fail(r->e, "the value of %s is no %s", column.name, sql_type_text(a, column.type));
+    }
+    return check_key_is_named(r, target, &slots) && encode_values(in, target, encoder, values);
 }
 
 static bool encode_declared(struct insert *in, struct sql_source target)
@@ -194,6 +250,8 @@ static bool encode_declared(struct insert *in, struct sql_source target)
 
     for (int i = 0; ok && i < rows->n; i++)
         ok = check_count(r, &rows->v[i], slots.n) && encode_row(in, &target, encoder, &slots, &rows->v[i]);
+    for (int i = 0; ok && r->json_rows && i < r->json_rows->n; i++)
+        ok = encode_json_row(in, &target, encoder, r->json_rows->v[i]);
     sql_encoder_drop(encoder);
     return ok;
 }
@@ -386,7 +444,15 @@ static bool insert(struct sql_run *r, const struct sql_source *target)
                                           : encode_plain(&in);
 
     sql_context_drop(&in.context);
-    return ok && write_records(&in);
+    if (!r->json_rows)
+        return ok && write_records(&in);
+    const struct sql_error wrong_row = *r->e;
+
+    if (in.records.n > 0 && !write_records(&in))
+        return false;
+    r->json_rows->n_written = in.records.n;
+    *r->e = wrong_row;
+    return ok;
 }
 
 bool sql_run_insert_values(struct sql_run *r)
@@ -395,7 +461,11 @@ bool sql_run_insert_values(struct sql_run *r)
 
     if (r->statement->names_topic)
         return insert(r, NULL);
-    return sql_find_declared(r, r->statement->name.text, &target) && insert(r, target.source);
+    if (!sql_find_declared(r, r->statement->name.text, &target))
+        return false;
+    if (r->json_rows && !target.source)
+        return sql_fail(r->e, "there is no stream or table %s", r->statement->name.text);
+    return insert(r, target.source);
 }
 
 bool sql_copy_to_topic(struct sql_run *r)

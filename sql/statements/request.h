@@ -41,6 +41,12 @@ struct sql_caller {
     bool (*check)(struct sql_caller *c, enum sql_right right, const char *topic, struct sql_error *e);
 };
 
+/* The rows of an INSERT as JSON objects, whose members name the columns. */
+struct sql_json_rows {
+    VECTOR(struct slice);
+    int n_written; /* the result: how many of the first rows the brokers have acknowledged */
+};
+
 struct sql_source_info {
     struct sql_stored_source stored;
     /* Only DESCRIBE and EXTENDED set these. */

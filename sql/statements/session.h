@@ -27,7 +27,8 @@ struct sql_run {
     struct sql_cluster *cluster;
     struct arena *arena;
     const struct sql_statement *statement;
-    struct properties settings; /* the session's, and always 'auto.offset.reset' */
+    struct sql_json_rows *json_rows; /* in place of the statement's VALUES; NULL: none */
+    struct properties settings;      /* the session's, and always 'auto.offset.reset' */
     struct sql_output *output;
     struct sql_outcome *outcome;
     struct sql_error *e;

@@ -79,3 +79,10 @@ class Caller:
 
     def query_state(self, query_id):
         return next(query for query in self.ksql("SHOW QUERIES;")[0]["queries"] if query["id"] == query_id)
+
+
+def insert(caller, target, rows, *flags):
+    """Sends all rows to /inserts-stream in one body."""
+    body = caller.server.home / f"rows-{next(numbers)}"
+    body.write_text("\n".join(json.dumps(line) for line in [{"target": target}, *rows]))
+    return caller.call("/inserts-stream", None, "--data-binary", f"@{body}", "-H", "Accept: application/json", *flags)

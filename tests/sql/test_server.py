@@ -92,7 +92,7 @@ def test_wrong_requests_get_their_codes(api):
             ("/ksql", {"ksql": "", "sessionVariables": {"x": []}}, 40000), ("/ksql", {"ksql": "RUN SCRIPT '/etc/passwd';"}, 40001),
             ("/query", {"ksql": "DROP STREAM orders;"}, 40001), ("/query", {"ksql": "SELECT 1; SELECT 2;"}, 40001),
             ("/query", {"ksql": ""}, 40000), ("/query-stream", {"sql": "SELECT missing FROM orders EMIT CHANGES;"}, 40001),
-            ("/close-query", {"queryId": "x"}, 40000), ("/inserts-stream", {"target": "orders"}, 40004), ("/other", None, 40400)]:
+            ("/close-query", {"queryId": "x"}, 40000), ("/inserts-stream", {"target": "other"}, 40001), ("/other", None, 40400)]:
         assert api.call(path, body).code == code, (path, body)
 
 

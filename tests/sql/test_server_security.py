@@ -9,7 +9,7 @@ import pytest
 from harness.certificates import Authority
 from harness.node import Node
 from harness.wait import until
-from sql.rest import Caller, Server
+from sql.rest import Caller, Server, insert
 
 
 class Secured:
@@ -102,6 +102,16 @@ def test_the_server_lends_nobody_its_own_rights(s, table):
                 f"CREATE TABLE x WITH (kafka_topic='bob_x') AS SELECT * FROM {table}", "CREATE STREAM x AS SELECT * FROM bob",
                 f"CREATE STREAM x WITH (kafka_topic='{table}') AS SELECT * FROM bob", f"INSERT INTO bob SELECT hidden AS n FROM {table}"):
         assert s.bob.call("/ksql", {"ksql": sql}).code == 40301, sql
+
+
+def test_http2_with_tls_has_the_same_logins_and_rights(s, table):
+    assert s.alice.call("/info", None, "--http2", "-o", "/dev/null", "-w", "%{http_version} %{http_code}") == (200, "2 ")
+    for caller, code in ((s.caller(), 40100), (s.caller("alice:wrong"), 40100), (s.bob, 40301)):
+        assert insert(caller, table, [{"k": 2}], "--http2").code == code
+    assert s.caller().call("/is_valid_property/auto.offset.reset", None, "--http2").code == 40100
+    assert insert(s.alice, table, [{"k": 3}], "--http2", "-H", "Origin: http://a").code == 40300
+    assert insert(s.alice, table, [{"k": 4}], "--http2").json == [{"status": "ok", "seq": 0}]
+    assert s.alice.rows(f"SELECT k FROM {table} ORDER BY k;") == [[1], [4]]
 
 
 def test_only_the_creator_and_admins_see_and_change_a_query(s, table):

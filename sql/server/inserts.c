@@ -1,0 +1,177 @@
+/* POST /inserts-stream: the first line of the body names a stream or a table, and each further line is a row. The response acknowledges
+ * each row once the brokers have. It ends with the body, or with the first row that fails.
+ *
+ * The rows that have arrived together are one INSERT. So each batch finds the target and checks the caller's rights anew. */
+#include "base/text/text.h"
+#include "sql/server/rest.h"
+
+enum {
+    BATCH_ROWS = 1000,
+    /* A body that ends by then is an ordinary request, like that of a single row. Any other takes a place among the push queries. */
+    ENDLESS_AFTER_MS = SQL_BODY_WAIT_MS,
+};
+
+struct inserts {
+    struct sql_job *job;
+    struct bytes input;
+    struct slice unread; /* of `input` */
+    bool has_all_input;
+    struct slice target;
+    bool is_array; /* the response, which else has a line for each row */
+    int64_t n_acknowledged;
+    struct sql_error error;
+    bool lacks_place;
+};
+
+/* ---- the response ---- */
+
+static struct json open_item(struct inserts *in, const char *status)
+{
+    struct json j = {.out = &in->job->out};
+
+    if (in->is_array)
+        bytes_printf(j.out, in->n_acknowledged == 0 ? "[" : ",");
+    json_open(&j, NULL, '{');
+    json_str(&j, "status", status);
+    json_int(&j, "seq", in->n_acknowledged);
+    return j;
+}
+
+static void close_item(const struct inserts *in, struct json *j)
+{
+    json_close(j, '}');
+    bytes_add(j->out, "\n", !in->is_array);
+}
+
+static void acknowledge_row(struct inserts *in)
+{
+    struct json j = open_item(in, "ok");
+
+    close_item(in, &j);
+    in->n_acknowledged++;
+}
+
+/* `code` is for an error that is neither a denial nor retriable. */
+static struct sql_rest_error describe_error(struct inserts *in, int code)
+{
+    struct sql_rest_error error = sql_rest_describe_error(in->job, &in->error, SLICE_NULL);
+
+    if (error.code == SQL_REST_BAD_REQUEST)
+        error.code = code;
+    return error;
+}
+
+static void report_failed_row(struct inserts *in)
+{
+    const struct sql_rest_error error =
+        describe_error(in, in->lacks_place ? SQL_REST_TOO_MANY_PUSH_QUERIES : SQL_REST_BAD_REQUEST);
+    struct json j = open_item(in, "error");
+
+    json_str(&j, "@type", "generic_error");
+    json_int(&j, "error_code", error.code);
+    json_str(&j, "message", error.message);
+    close_item(in, &j);
+}
+
+/* ---- the request ---- */
+
+static bool receive(struct inserts *in)
+{
+    if (in->unread.len > SQL_REST_BODY_MAX)
+        return sql_fail(&in->error, "a line may have at most %d bytes", SQL_REST_BODY_MAX);
+    if (in->unread.len > 0)
+        memmove(in->input.p, in->unread.p, in->unread.len);
+    in->input.len = in->unread.len;
+    in->has_all_input = !sql_job_take_body(in->job, &in->input);
+    in->unread = bytes_slice(&in->input);
+    sql_job_flush(in->job);
+    return !sql_cluster_is_interrupted(in->job->cluster) || sql_fail_interrupted(&in->error);
+}
+
+/* Skips empty lines. The last line needs no line feed. False: no line is complete, or the next one is too long. */
+static bool take_line(struct inserts *in, struct slice *line)
+{
+    for (struct slice rest = in->unread; rest.len > 0 && slice_cut(&rest, '\n', line);) {
+        const bool has_end = line->len < in->unread.len || in->has_all_input;
+
+        if (!has_end || line->len > SQL_REST_BODY_MAX)
+            break;
+        in->unread = rest;
+        if (slice_trim(*line).len > 0)
+            return true;
+    }
+    return false;
+}
+
+static bool insert_lines(struct inserts *in)
+{
+    struct arena a;
+    bool ok = true;
+
+    arena_init(&a, in->job->arena.heap, SIZE_MAX);
+    for (struct slice line; ok && take_line(in, &line); arena_reset(&a)) {
+        struct sql_json_rows rows = {0};
+
+        do
+            *vector_add(&a, &rows) = line;
+        while (rows.n < BATCH_ROWS && take_line(in, &line));
+        ok = sql_engine_insert_json(in->job->engine, &a, in->target, &rows, &in->error);
+        for (int i = 0; i < rows.n_written; i++)
+            acknowledge_row(in);
+        sql_job_flush(in->job);
+    }
+    arena_drop(&a);
+    return ok;
+}
+
+static bool insert_rows(struct inserts *in, int64_t began_ms)
+{
+    while (insert_lines(in)) {
+        if (in->has_all_input && in->unread.len == 0)
+            return true;
+        if (!in->has_all_input && sql_cluster_monotonic_ms(in->job->cluster) - began_ms >= ENDLESS_AFTER_MS &&
+            !sql_job_begin_endless_response(in->job, &in->error)) {
+            in->lacks_place = true;
+            break;
+        }
+        if (!receive(in))
+            break;
+    }
+    return false;
+}
+
+/* False: the response has an error. */
+static bool read_target(struct inserts *in, int64_t began_ms)
+{
+    struct slice line = SLICE("");
+    bool ok = true;
+
+    while (ok && !take_line(in, &line) && !(in->has_all_input && in->unread.len == 0))
+        ok = sql_cluster_monotonic_ms(in->job->cluster) - began_ms < HTTP_PIECE_MS
+                 ? receive(in)
+                 : sql_fail(&in->error, "the first line of the body hasn't arrived in time");
+    if (!ok)
+        return sql_rest_fail(in->job, describe_error(in, SQL_REST_BAD_REQUEST));
+    if (!sql_rest_read_target(in->job, line, &in->target))
+        return false;
+    return sql_engine_insert_json(in->job->engine, &in->job->arena, in->target, &(struct sql_json_rows){0},
+                                  &in->error) ||
+           sql_rest_fail(in->job, describe_error(in, SQL_REST_BAD_STATEMENT));
+}
+
+void sql_rest_inserts_stream(struct sql_job *job)
+{
+    struct inserts in = {.job = job, .input.heap = job->arena.heap, .is_array = !sql_rest_accepts_lines(job)};
+    const int64_t began_ms = sql_cluster_monotonic_ms(job->cluster);
+
+    if (read_target(&in, began_ms)) {
+        job->type = in.is_array ? "application/json" : SQL_REST_DELIMITED;
+        const bool ok = insert_rows(&in, began_ms);
+
+        if (!ok)
+            report_failed_row(&in);
+        if (in.is_array)
+            bytes_printf(&job->out, ok && in.n_acknowledged == 0 ? "[]" : "]");
+    }
+    bytes_drop(&in.input);
+}

@@ -116,6 +116,8 @@ bool avro_decode(struct schema_work *w, const struct schema *s, struct slice pay
 bool avro_encode(struct schema_work *w, const struct schema *s, struct slice message, struct slice json,
                  struct bytes *out);
 
+/* Whether the reader's type stands for the writer's. It looks at kinds and names, but not at contents. Neither type is a union. */
+bool avro_types_match(const struct avro_type *reader, const struct avro_type *writer);
 /* Ignores documentation and aliases, and compares the named types inside by their names. */
 bool avro_is_same_definition(struct schema_work *w, const struct avro_type *a, const struct avro_type *b);
 bool avro_decode_type(struct schema_work *w, const struct avro_type *t, struct slice data, struct bytes *out);

@@ -21,8 +21,7 @@ struct comparison {
 
 static bool can_read(struct comparison *c, const struct avro_type *reader, const struct avro_type *writer);
 
-/* Looks at kinds and names, but not at contents. */
-static bool types_match(const struct avro_type *reader, const struct avro_type *writer)
+bool avro_types_match(const struct avro_type *reader, const struct avro_type *writer)
 {
     if (reader->kind == AVRO_BYTES || reader->kind == AVRO_STRING)
         return writer->kind == AVRO_BYTES || writer->kind == AVRO_STRING;
@@ -121,7 +120,7 @@ static bool can_any_branch_read(struct comparison *c, const struct avro_type *re
     bool has_match = false;
 
     for (int i = 0; i < reader->members.n && schema_step(c->work, 1); i++) {
-        if (!types_match(reader->members.v[i].type, writer))
+        if (!avro_types_match(reader->members.v[i].type, writer))
             continue;
         has_match = true;
         forget_readable_since(c, n_pairs);
@@ -154,7 +153,7 @@ static bool can_read(struct comparison *c, const struct avro_type *reader, const
     }
     if (reader->kind == AVRO_UNION)
         return can_any_branch_read(c, reader, writer);
-    if (!types_match(reader, writer))
+    if (!avro_types_match(reader, writer))
         return report_mismatch(c, reader, writer);
     if (reader->size != writer->size)
         return FAIL(c, "the reader's %s has %d bytes, but the writer's has %d", reader->name, reader->size,

@@ -175,6 +175,7 @@ static const struct column query_columns[] = {
     {"skipped", "recordsSkipped", count, EXTENDED},
     {"failed", "expressionErrors", count, EXTENDED},
     {"late", "recordsLate", count, EXTENDED},
+    {"incomplete", "recordsIncomplete", count, EXTENDED},
     {"creator", "creator", text, EXTENDED},
     {"statement", "statementText", statement, EXTENDED},
     {"gaps", "acceptedGaps", text, EXTENDED},

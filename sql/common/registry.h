@@ -1,6 +1,7 @@
 /* All that SQL needs from a schema registry. Like cluster.h, it exists twice.
  *
- * Memory: a schema is valid until the next of these calls on the same handle.
+ * Memory: a schema stays valid during the next of these calls on the same handle, and until the one after that. So a caller can hold two
+ *         schemas: that of a record, and the reader's.
  * Errors: retriable if the registry is to blame. */
 #pragma once
 #include "schema/schema.h"

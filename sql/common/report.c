@@ -1,9 +1,9 @@
 /* A report's key is the name of the query's state topic. Its value is JSON (version 1), or null once the query is gone:
  *
  *   {"version":1, "id":…, "server":…, "headless":…, "state":…, "time":…, "lag":…, "read":…, "written":…, "skipped":…, "failed":…, "late":…,
- *    "error":…, "errorTime":…, "inputs":[{"topic":…, "position":…}], "acceptedGaps":…}
+ *    "incomplete":…, "error":…, "errorTime":…, "inputs":[{"topic":…, "position":…}], "acceptedGaps":…}
  *
- * "acceptedGaps" may be missing. */
+ * "incomplete" and "acceptedGaps" may be missing. */
 #include "sql/common/report.h"
 #include "base/text/json_doc.h"
 
@@ -38,6 +38,7 @@ void sql_report_save(struct bytes *out, const struct sql_report *r)
     json_int(&j, "skipped", r->counts.skipped);
     json_int(&j, "failed", r->counts.failed);
     json_int(&j, "late", r->counts.late);
+    json_int(&j, "incomplete", r->counts.incomplete);
     json_str(&j, "error", r->error);
     json_int(&j, "errorTime", r->error_ms);
     json_open(&j, "inputs", '[');
@@ -80,7 +81,7 @@ static bool load_report(struct arena *a, struct slice key, const struct doc *sav
         .time_ms = get_number(saved, "time"),
         .lag = get_number(saved, "lag"),
         .counts = {get_number(saved, "read"), get_number(saved, "written"), get_number(saved, "skipped"),
-                   get_number(saved, "failed"), get_number(saved, "late")},
+                   get_number(saved, "failed"), get_number(saved, "late"), get_number(saved, "incomplete")},
         .error = get_text(a, saved, "error"),
         .error_ms = get_number(saved, "errorTime"),
         .accepted_gaps = get_text(a, saved, "acceptedGaps"),

@@ -22,6 +22,7 @@ struct sql_counts {
     int64_t skipped; /* records that didn't fit, and results that couldn't be written */
     int64_t failed;  /* expressions */
     int64_t late;
+    int64_t incomplete; /* records with a field that the query's sources have no column for */
 };
 
 struct sql_report {

@@ -5,7 +5,7 @@
 #include <math.h>
 #include <sys/param.h>
 
-enum { QUOTIENT_SCALE_MIN = 6 };
+enum { QUOTIENT_SCALE_MIN = 6, QUOTIENT_SCALE_MAX = 24 };
 
 static bool calculate_integer(enum sql_node_kind kind, int64_t x, int64_t y, int64_t *out)
 {
@@ -121,7 +121,15 @@ static bool evaluate_arithmetic(const struct sql_expression *x, struct sql_evalu
     return ok || fail_calculation(x, right, run->e);
 }
 
-static const struct sql_type *decimal_result(struct arena *a, enum sql_node_kind kind,
+/* ksqlDB's scale, up to a limit: with a sum as the divisor, that scale alone would take more digits than a value has. */
+static int quotient_scale(const struct sql_context *c, const struct sql_type *x, const struct sql_type *y)
+{
+    const int scale = MAX(QUOTIENT_SCALE_MIN, x->scale + y->precision + 1);
+
+    return c->has_narrow_types ? scale : MIN(scale, MAX(QUOTIENT_SCALE_MAX, x->scale));
+}
+
+static const struct sql_type *decimal_result(const struct sql_context *c, enum sql_node_kind kind,
                                              const struct sql_type *x, const struct sql_type *y)
 {
     const int x_whole = x->precision - x->scale, y_whole = y->precision - y->scale;
@@ -131,11 +139,11 @@ static const struct sql_type *decimal_result(struct arena *a, enum sql_node_kind
         [SQL_NODE_NEGATE] = {x_whole, x->scale},
         [SQL_NODE_ADD... SQL_NODE_SUBTRACT] = {MAX(x_whole, y_whole) + 1, MAX(x->scale, y->scale)},
         [SQL_NODE_MULTIPLY] = {x_whole + y_whole + 1, x->scale + y->scale},
-        [SQL_NODE_DIVIDE] = {x_whole + y->scale, MAX(QUOTIENT_SCALE_MIN, x->scale + y->precision + 1)},
+        [SQL_NODE_DIVIDE] = {x_whole + y->scale, quotient_scale(c, x, y)},
         [SQL_NODE_MODULO] = {MIN(x_whole, y_whole), MAX(x->scale, y->scale)},
     };
 
-    return sql_type_decimal(a, digits[kind].whole + digits[kind].scale, digits[kind].scale);
+    return sql_type_decimal(c->arena, digits[kind].whole + digits[kind].scale, digits[kind].scale);
 }
 
 static bool check_number(struct sql_compiler *c, const struct sql_expression *x)
@@ -167,7 +175,9 @@ bool sql_rule_arithmetic(struct sql_compiler *c, const struct sql_node *node, st
         return false;
     ASSERT(x->type); /* any two numbers have a common type */
     if (x->type->kind == SQL_DECIMAL)
-        x->type = decimal_result(c->arena, x->kind, sql_type_as_decimal((*left)->type),
+        x->type = decimal_result(x->context, x->kind, sql_type_as_decimal((*left)->type),
                                  sql_type_as_decimal((*right)->type));
+    else
+        x->type = sql_type_of(x->type->kind); /* without `units_per_ms` */
     return x->type->kind != SQL_DOUBLE || (sql_convert(c, left, x->type) && sql_convert(c, right, x->type));
 }

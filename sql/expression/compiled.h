@@ -96,7 +96,9 @@ struct sql_compiler {
     struct arena *arena;
     struct sql_error *e;
     const struct sql_parameter *parameters; /* of the lambdas around the node */
-    size_t n_nodes;                         /* compiled so far */
+    const struct sql_node
+        *picked;    /* the column of the latest path such as a->b[1]->c that ends in no STRUCT */
+    size_t n_nodes; /* compiled so far */
 };
 
 /* It sets x->type, and how x is evaluated. The operands are compiled already, except those of a call. */

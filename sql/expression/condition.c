@@ -55,7 +55,8 @@ static bool convert_times(struct sql_compiler *c, const struct sql_node *node, s
     for (int i = 0; has_time && i < x->n_operands; i++) {
         const enum sql_kind kind = x->operands[i]->type->kind;
 
-        if (!is_compared(x, i) || (kind != SQL_STRING && kind != SQL_DATE && kind != SQL_TIMESTAMP))
+        if (!is_compared(x, i) || (kind != SQL_STRING && kind != SQL_DATE && kind != SQL_TIMESTAMP &&
+                                   !x->operands[i]->type->units_per_ms))
             continue;
         if (!sql_convert(c, &x->operands[i], sql_type_of(SQL_TIMESTAMP)) ||
             !sql_convert(c, &x->operands[i], sql_type_of(SQL_BIGINT)))

@@ -175,8 +175,22 @@ static bool rule_column(struct sql_compiler *c, const struct sql_node *node, str
     } else if (column) {
         x->slot = column->slot;
         x->type = column->field.type;
+        if (column->demand && node != c->picked)
+            column->demand->is_whole = true;
     }
     return parameter || column;
+}
+
+static void note_path(struct sql_compiler *c, const struct sql_node *node)
+{
+    const struct sql_type *type = sql_resolve_path(c->scope, node).type;
+
+    while (type && type->element)
+        type = type->element;
+    if (!type || type->kind == SQL_STRUCT)
+        return;
+    for (c->picked = node; c->picked->kind != SQL_NODE_COLUMN;)
+        c->picked = c->picked->operands.v[0];
 }
 
 static const struct {
@@ -216,6 +230,8 @@ static bool apply_rule(struct sql_compiler *c, const struct sql_node *node, stru
 {
     if (!rules[node->kind].apply)
         return sql_fail_at(c->e, node->place, "%s", rules[node->kind].refusal);
+    if (node->kind == SQL_NODE_FIELD)
+        note_path(c, node);
     for (int i = 0; node->kind != SQL_NODE_CALL && i < x->n_operands; i++)
         if (!(x->operands[i] = sql_compile_node(c, node->operands.v[i])))
             return false;

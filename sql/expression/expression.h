@@ -6,6 +6,12 @@
 #include "sql/functions/function.h"
 #include "sql/syntax/tree.h"
 
+/* What a query asks of a source's column, beyond naming it. Only then does the query miss a field that the source's types lack. */
+struct sql_demand {
+    bool is_in_star; /* a star stands for the column, and so for the whole record */
+    bool is_whole;   /* the query takes a STRUCT of the column as a whole, and not only single fields */
+};
+
 /* A row is an array of values, and a slot is an index into it. */
 struct sql_scope_column {
     const char *qualifier; /* the `text` of its source's alias or name; NULL: none */
@@ -13,6 +19,7 @@ struct sql_scope_column {
     int slot;
     bool is_hidden; /* SELECT * leaves it out */
     bool is_time; /* a BIGINT such as ROWTIME, which may be compared with a TIMESTAMP or a date in a string */
+    struct sql_demand *demand; /* compiling sets it; NULL: nobody wants to know */
 };
 
 struct sql_expression;

@@ -69,6 +69,8 @@ static bool expand_columns(struct expansion *x, const struct sql_node *star)
         has_source = true;
         if (column->is_hidden)
             continue;
+        if (column->demand)
+            column->demand->is_in_star = true;
 
         struct sql_node *node = replace_star(x, star, SQL_NODE_COLUMN, column->field.name);
 

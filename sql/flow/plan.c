@@ -302,6 +302,7 @@ const struct sql_plan *sql_plan_query(struct sql_context *context, const struct 
 {
     struct sql_planner p = {.arena = context->arena, .error = e, .select = select, .inputs.context = context};
 
+    context->writes_topic = purpose == SQL_FOR_TOPIC;
     p.steps = arena_alloc(p.arena, sizeof *p.steps);
     *p.steps = (struct sql_steps){.purpose = purpose};
     p.plan = arena_alloc(p.arena, sizeof *p.plan);

@@ -9,7 +9,8 @@ enum sql_purpose { SQL_FOR_CLIENT, SQL_FOR_TOPIC };
 
 struct sql_input {
     const struct sql_source *source;
-    const bool *is_used; /* for its decoder */
+    const bool *is_used; /* for its decoder, like `demands` */
+    const struct sql_demand *demands;
 };
 struct sql_plan {
     struct sql_context *context;

@@ -25,7 +25,8 @@ static bool add_input(struct sql_planner *p, struct sql_resolver *resolver, int 
     for (int i = 0; i < sql_source_slots(source); i++)
         sql_planner_add_slot(p, NULL);
     int first_column = p->inputs.columns.n;
-    sql_source_add_to_scope(source, qualifier_of(from), s->first_slots[input], &p->inputs);
+    p->plan->inputs.v[input].demands =
+        sql_source_add_to_scope(source, qualifier_of(from), s->first_slots[input], &p->inputs);
     for (int i = first_column; i < p->inputs.columns.n; i++)
         s->slots.v[p->inputs.columns.v[i].slot] = p->inputs.columns.v[i].field;
     if (input > 0)

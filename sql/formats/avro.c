@@ -1,6 +1,9 @@
 /* The format AVRO. Types correspond as in Kafka Connect, so that ksqlDB and weir can read each other's topics:
  *   - a union of null and one type is that type; any other is a STRUCT with a field for each branch
- *   - a MAP is written as an array of entries, because its keys may be NULL */
+ *   - a MAP is written as an array of entries, because its keys may be NULL
+ *
+ * A record is decoded with the schema that it was written with. If its source has a reader's schema, Avro's schema resolution applies too:
+ * the reader's aliases, defaults, promotions and branches. Where Avro would refuse the record, the writer's schema alone decides. */
 #include "schema/avro/avro.h"
 #include "base/text/text.h"
 #include "sql/formats/format.h"
@@ -38,14 +41,41 @@ static const struct avro_type *only_branch(const struct avro_type *t)
     return t->members.n == 1 ? v[0].type : NULL;
 }
 
-/* How many of the type's units make one of the column's. */
-static int64_t count_units(const struct avro_type *t, enum sql_kind kind)
-{
-    if (!t->logical || (kind != SQL_TIME && kind != SQL_TIMESTAMP))
-        return 1;
-    const char *name = (const char *)property_of(t, "logicalType").p;
+static const struct time_type {
+    const char *name; /* a logical type, or else a name of Kafka Connect or Debezium */
+    struct sql_time_unit unit;
+} time_types[] = {
+    {"date", {SQL_DATE, 0}},
+    {"time-millis", {SQL_TIME, 0}},
+    {"time-micros", {SQL_TIME, 1000}},
+    {"timestamp-millis", {SQL_TIMESTAMP, 0}},
+    {"timestamp-micros", {SQL_TIMESTAMP, 1000}},
+    {"timestamp-nanos", {SQL_TIMESTAMP, 1000000}},
+    {"local-timestamp-millis", {SQL_TIMESTAMP, 0}},
+    {"local-timestamp-micros", {SQL_TIMESTAMP, 1000}},
+    {"local-timestamp-nanos", {SQL_TIMESTAMP, 1000000}},
+    {"org.apache.kafka.connect.data.Date", {SQL_DATE, 0}},
+    {"org.apache.kafka.connect.data.Time", {SQL_TIME, 0}},
+    {"org.apache.kafka.connect.data.Timestamp", {SQL_TIMESTAMP, 0}},
+    {"io.debezium.time.Date", {SQL_DATE, 0}},
+    {"io.debezium.time.Time", {SQL_TIME, 0}},
+    {"io.debezium.time.MicroTime", {SQL_TIME, 1000}},
+    {"io.debezium.time.NanoTime", {SQL_TIME, 1000000}},
+    {"io.debezium.time.Timestamp", {SQL_TIMESTAMP, 0}},
+    {"io.debezium.time.MicroTimestamp", {SQL_TIMESTAMP, 1000}},
+    {"io.debezium.time.NanoTimestamp", {SQL_TIMESTAMP, 1000000}},
+    {0},
+};
 
-    return strstr(name, "micros") ? 1000 : strstr(name, "nanos") ? 1000000 : 1;
+/* Of an int or a long. */
+static struct sql_time_unit time_unit_of(const struct avro_type *t)
+{
+    const struct slice name = property_of(t, t->logical ? "logicalType" : "connect.name");
+
+    for (const struct time_type *time = time_types; name.p && time->name; time++)
+        if (slice_is(name, time->name))
+            return time->unit;
+    return (struct sql_time_unit){0};
 }
 
 /* ---- from a schema to a type ---- */
@@ -65,6 +95,8 @@ static const struct sql_type *scalar_type(struct sql_coding *c, const struct avr
         return sql_type_of(slice_is(logical, "date") ? SQL_DATE : SQL_TIME);
     if (t->logical && slice_is(logical, "timestamp-millis"))
         return sql_type_of(SQL_TIMESTAMP);
+    if (kind == SQL_BIGINT && time_unit_of(t).kind == SQL_TIMESTAMP && time_unit_of(t).units_per_ms)
+        return sql_type_bigint_of_times(c->work.arena, time_unit_of(t).units_per_ms);
     return sql_type_of(t->logical && kind == SQL_BYTES && c->serde->is_sampled ? SQL_STRING : kind);
 }
 
@@ -178,9 +210,72 @@ static void print_schema(struct sql_coding *c, const struct sql_type *type)
     print_type(c, type, c->serde->schema_name ?: "io.confluent.ksql.avro_schemas.KsqlDataSourceSchema");
 }
 
+/* ---- schema resolution ---- */
+
+/* The types at one place of a record. */
+struct types {
+    const struct avro_type *writer;
+    const struct avro_type *reader; /* NULL: there is none here, or it can't read the writer's */
+};
+
+bool sql_avro_is_reader_for(const struct schema *reader, const struct schema *writer)
+{
+    const struct avro_type *r = avro_root(reader), *w = avro_root(writer);
+
+    return r->kind == AVRO_UNION || w->kind == AVRO_UNION || avro_types_match(r, w);
+}
+
+/* The reader's type, or that branch of it, for a writer's type that is no union. A branch of the same name wins over a promotion. */
+static const struct avro_type *resolve_type(struct sql_coding *c, struct types t)
+{
+    const struct avro_type *first = NULL;
+
+    if (!t.reader || t.reader->kind != AVRO_UNION)
+        return t.reader && avro_types_match(t.reader, t.writer) ? t.reader : NULL;
+    for (int i = 0; i < t.reader->members.n && schema_step(&c->work, 1); i++) {
+        const struct avro_type *branch = t.reader->members.v[i].type;
+
+        if (strcmp(branch->name, t.writer->name) == 0 && branch->kind == t.writer->kind)
+            return branch;
+        if (!first && avro_types_match(branch, t.writer))
+            first = branch;
+    }
+    return first;
+}
+
+/* The writer's field that has the name of the reader's field, or else one of its aliases. NULL: there is none. */
+static const struct avro_member *resolve_field(struct sql_coding *c, const struct avro_type *writer,
+                                               const struct avro_member *field)
+{
+    const struct avro_list *aliases = &field->field->aliases;
+    const struct avro_member *found = avro_find(&writer->members, SLICE(field->name));
+
+    for (int i = 0; !found && i < aliases->n && schema_step(&c->work, AVRO_FIND_STEPS); i++)
+        found = avro_find(&writer->members, SLICE(aliases->v[i].name));
+    return found;
+}
+
+static const char *resolve_symbol(struct types t, int64_t index)
+{
+    const char *symbol = t.writer->members.v[index].name;
+
+    return t.reader && t.reader->default_symbol && !avro_find(&t.reader->members, SLICE(symbol))
+               ? t.reader->default_symbol
+               : symbol;
+}
+
+/* Appends the field's default. The library writes it, as an empty record that has only this field. */
+static bool write_default(struct sql_coding *c, const struct avro_type *record, struct avro_member *field)
+{
+    const struct avro_type alone = {AVRO_RECORD, .name = record->name, .members = {field, &field, 1}};
+    const struct avro_schema schema = {{&avro_format}, .root = &alone};
+
+    return avro_encode(&c->work, &schema.schema, SLICE_NULL, SLICE("{}"), c->out);
+}
+
 /* ---- reading: without a shape, the value is skipped ---- */
 
-static bool read_value(struct sql_coding *c, struct slice *rest, const struct avro_type *t,
+static bool read_value(struct sql_coding *c, struct slice *rest, struct types t,
                        const struct sql_shape *shape, struct sql_value *out);
 
 /* A negative `len` means that the data begins with the length. */
@@ -193,10 +288,16 @@ static bool take_bytes(struct slice *rest, int64_t len, struct slice *out)
     return true;
 }
 
-static bool convert_bytes(struct sql_coding *c, const struct avro_type *t, struct slice data,
+static bool convert_bytes(struct sql_coding *c, struct types types, struct slice data,
                           const struct sql_shape *shape, struct sql_value *out)
 {
-    struct sql_value found = SQL_BYTES_VALUE(t->kind == AVRO_STRING ? SQL_STRING : SQL_BYTES, data);
+    const struct avro_type *t = types.writer;
+    const bool is_promoted = types.reader && types.reader->kind != t->kind &&
+                             (shape->kind == SQL_STRING || shape->kind == SQL_BYTES);
+    struct sql_value found = SQL_BYTES_VALUE(is_promoted              ? shape->kind
+                                             : t->kind == AVRO_STRING ? SQL_STRING
+                                                                      : SQL_BYTES,
+                                             data);
     float narrow;
 
     if (t->logical && shape->kind == SQL_STRING) {
@@ -218,48 +319,119 @@ static bool convert_bytes(struct sql_coding *c, const struct avro_type *t, struc
     return sql_take_scalar(c, found, shape, out);
 }
 
-static bool read_scalar(struct sql_coding *c, struct slice *rest, const struct avro_type *t,
+static bool convert_integer(struct sql_coding *c, struct types t, int64_t n, const struct sql_shape *shape,
+                            struct sql_value *out)
+{
+    if (t.reader && t.reader->kind >= AVRO_FLOAT && shape->kind == SQL_DOUBLE)
+        return sql_take_scalar(c, SQL_DOUBLE_VALUE((double)n), shape, out);
+    if (shape->kind < SQL_DATE && !shape->type->units_per_ms && shape != c->time_shape)
+        return sql_take_integer(c, n, shape, out); /* the same, without the search for the unit */
+    const struct sql_time_unit unit = time_unit_of(t.writer);
+
+    return sql_take_time(c, n, unit.kind || !t.reader ? unit : time_unit_of(t.reader), shape, out);
+}
+
+static bool read_scalar(struct sql_coding *c, struct slice *rest, struct types t,
                         const struct sql_shape *shape, struct sql_value *out)
 {
     static const int lengths[AVRO_UNDEFINED] = {
         [AVRO_BOOLEAN] = 1, [AVRO_FLOAT] = 4, [AVRO_DOUBLE] = 8, [AVRO_BYTES] = -1, [AVRO_STRING] = -1};
-    const int64_t units = shape ? count_units(t, shape->kind) : 1;
     struct slice data;
     int64_t n;
 
-    switch (t->kind) {
+    switch (t.writer->kind) {
     case AVRO_NULL:
         return true;
     case AVRO_INT:
     case AVRO_LONG:
         return avro_take_long(rest, INT64_MIN, INT64_MAX, &n) &&
-               (!shape || sql_take_integer(c, n / units - (n % units < 0), shape, out));
+               (!shape || convert_integer(c, t, n, shape, out));
     case AVRO_ENUM:
-        return avro_take_long(rest, 0, t->members.n - 1, &n) &&
-               (!shape || sql_take_name(c, SLICE(t->members.v[n].name), shape, out));
+        return avro_take_long(rest, 0, t.writer->members.n - 1, &n) &&
+               (!shape || sql_take_name(c, SLICE(resolve_symbol(t, n)), shape, out));
     default:
-        return take_bytes(rest, lengths[t->kind] ?: t->size, &data) &&
+        return take_bytes(rest, lengths[t.writer->kind] ?: t.writer->size, &data) &&
                (!shape || convert_bytes(c, t, data, shape, out));
     }
 }
 
-static bool read_field(struct sql_coding *c, struct slice *rest, const char *name, const struct avro_type *t,
-                       const struct sql_shape *shape, struct sql_value *fields)
+/* Without a member, the value is skipped. */
+static bool read_member(struct sql_coding *c, struct slice *rest, struct types t, const struct sql_member *m,
+                        struct sql_value *fields)
 {
-    const struct sql_member *m = shape ? sql_shape_find(shape, SLICE(name)) : NULL;
-
     return read_value(c, rest, t, m ? m->shape : NULL, m ? &fields[m->index] : NULL) || sql_misfit_in(c, m);
 }
 
-static bool read_record(struct sql_coding *c, struct slice *rest, const struct avro_type *t,
+static bool read_default(struct sql_coding *c, const struct avro_type *record, struct avro_member *field,
+                         const struct sql_member *m, struct sql_value *fields)
+{
+    if (!field->field->default_value || field->field->default_value->kind == DOC_NULL)
+        return true;
+    if (!write_default(c, record, field))
+        return sql_misfit_in(c, m);
+    struct slice data = arena_copy(c->work.arena, bytes_slice(c->out));
+
+    c->out->len = 0;
+    return read_member(c, &data, (struct types){field->type, NULL}, m, fields);
+}
+
+/* Reads the defaults of the reader's fields that the writer lacks. Sets readers[i] to the reader's field for the writer's field i. */
+static bool resolve_record(struct sql_coding *c, struct types t, const struct sql_shape *shape,
+                           struct sql_value *fields, const struct avro_member **readers)
+{
+    for (int i = 0; i < t.reader->members.n && schema_step(&c->work, 1); i++) {
+        struct avro_member *field = &t.reader->members.v[i];
+        const struct sql_member *m = sql_shape_find(shape, SLICE(field->name));
+        const struct avro_member *written = m ? resolve_field(c, t.writer, field) : NULL;
+
+        if (written)
+            readers[written - t.writer->members.v] = field;
+        else if (m && !read_default(c, t.reader, field, m, fields))
+            return false;
+    }
+    return !c->work.exceeded;
+}
+
+static bool is_null(const struct avro_type *t, struct slice data)
+{
+    int64_t index;
+
+    if (t->kind == AVRO_UNION && avro_take_long(&data, 0, t->members.n - 1, &index))
+        t = t->members.v[index].type;
+    return t->kind == AVRO_NULL;
+}
+
+/* A renamed field fills the column of its new name, and also that of its old name if there is one. */
+static bool read_field(struct sql_coding *c, struct slice *rest, const struct avro_member *written,
+                       const struct avro_member *reader, const struct sql_shape *shape,
+                       struct sql_value *fields)
+{
+    const struct sql_member *own = sql_shape_find(shape, SLICE(written->name)),
+                            *m = reader ? sql_shape_find(shape, SLICE(reader->name)) : own;
+    struct slice again = *rest;
+
+    if (!m && shape->watched_place && !is_null(written->type, *rest))
+        sql_note_unknown(c, shape, SLICE(written->name));
+    return read_member(c, rest, (struct types){written->type, reader ? reader->type : NULL}, m, fields) &&
+           (!own || own == m || read_member(c, &again, (struct types){written->type, NULL}, own, fields));
+}
+
+static bool read_record(struct sql_coding *c, struct slice *rest, struct types t,
                         const struct sql_shape *shape, struct sql_value *out)
 {
+    const struct avro_list *written = &t.writer->members;
+
     if (shape && shape->kind != SQL_STRUCT)
         return sql_misfit_type(c, shape);
     struct sql_value *fields = shape ? sql_take_struct(c, shape, out) : NULL;
+    const struct avro_member **readers =
+        shape && t.reader ? arena_alloc(c->work.arena, (size_t)written->n * sizeof(*readers)) : NULL;
 
-    for (int i = 0; i < t->members.n; i++)
-        if (!read_field(c, rest, t->members.v[i].name, t->members.v[i].type, shape, fields))
+    if (shape && t.reader && !resolve_record(c, t, shape, fields, readers))
+        return false;
+    for (int i = 0; i < written->n; i++)
+        if (shape ? !read_field(c, rest, &written->v[i], readers ? readers[i] : NULL, shape, fields)
+                  : !read_value(c, rest, (struct types){written->v[i].type, NULL}, NULL, NULL))
             return false;
     return true;
 }
@@ -277,22 +449,24 @@ static bool find_item_types(const struct avro_type *t, const struct sql_shape *s
 }
 
 /* Items come in blocks, up to an empty one. A negative count is followed by the block's size in bytes. */
-static bool read_items(struct sql_coding *c, struct slice *rest, const struct avro_type *t,
+static bool read_items(struct sql_coding *c, struct slice *rest, struct types t,
                        const struct sql_shape *shape, struct sql_value *out)
 {
     const struct sql_shape *shapes[] = {shape ? shape->key : NULL, shape ? shape->element : NULL};
-    const struct avro_type *types[2];
+    struct types types[2] = {0};
     struct sql_item_list items = {0};
     int64_t count, size;
 
-    if (!find_item_types(t, shape, &types[0], &types[1]))
+    if (!find_item_types(t.writer, shape, &types[0].writer, &types[1].writer))
         return sql_misfit_type(c, shape);
+    if (t.reader && !find_item_types(t.reader, shape, &types[0].reader, &types[1].reader))
+        types[0].reader = types[1].reader = NULL;
     while (avro_take_long(rest, -INT64_MAX, INT64_MAX, &count) &&
            (count >= 0 || avro_take_long(rest, 0, INT64_MAX, &size))) {
         if (count == 0)
             return !shape || sql_take_items(c, &items, shape, out);
         for (count = count < 0 ? -count : count; count > 0; count--)
-            for (int i = types[0] ? 0 : 1; i < 2; i++)
+            for (int i = types[0].writer ? 0 : 1; i < 2; i++)
                 if (!read_value(c, rest, types[i], shapes[i],
                                 shape ? vector_add(c->work.arena, &items) : NULL))
                     return false;
@@ -300,49 +474,67 @@ static bool read_items(struct sql_coding *c, struct slice *rest, const struct av
     return false;
 }
 
-static bool read_union(struct sql_coding *c, struct slice *rest, const struct avro_type *t,
-                       const struct sql_shape *shape, struct sql_value *out)
-{
-    int64_t index;
-
-    if (!avro_take_long(rest, 0, t->members.n - 1, &index))
-        return false;
-    const struct avro_type *branch = t->members.v[index].type;
-
-    if (!shape || shape->kind != SQL_STRUCT || branch->kind == AVRO_NULL || only_branch(t))
-        return read_value(c, rest, branch, shape, out);
-    return read_field(c, rest, avro_short_name(branch->name), branch, shape, sql_take_struct(c, shape, out));
-}
-
-static bool read_value(struct sql_coding *c, struct slice *rest, const struct avro_type *t,
-                       const struct sql_shape *shape, struct sql_value *out)
+/* Neither type is a union. */
+static bool read_branch(struct sql_coding *c, struct slice *rest, struct types t,
+                        const struct sql_shape *shape, struct sql_value *out)
 {
     const struct slice before = *rest;
 
-    if (t->kind == AVRO_UNION)
-        return read_union(c, rest, t, shape, out);
-    if (t->kind != AVRO_RECORD && !t->items)
+    if (t.writer->kind != AVRO_RECORD && !t.writer->items)
         return schema_step(&c->work, 1) && read_scalar(c, rest, t, shape, out);
     if (shape && shape->kind == SQL_STRING)
-        return read_value(c, rest, t, NULL, NULL) &&
-               avro_decode_type(&c->work, t, slice_head(before, before.len - rest->len), c->out) &&
+        return read_branch(c, rest, t, NULL, NULL) &&
+               avro_decode_type(&c->work, t.writer, slice_head(before, before.len - rest->len), c->out) &&
                sql_take_output(c, out);
     if (!schema_enter(&c->work))
         return false;
-    const bool ok = (t->items ? read_items : read_record)(c, rest, t, shape, out);
+    const bool ok = (t.writer->items ? read_items : read_record)(c, rest, t, shape, out);
 
     schema_leave(&c->work);
     return ok;
+}
+
+static bool is_choice(const struct avro_type *t)
+{
+    return t->kind == AVRO_UNION && !only_branch(t);
+}
+
+/* The STRUCT of a choice has a field for each branch. The reader's schema decides whether there is a choice, and names the branch. */
+static bool read_value(struct sql_coding *c, struct slice *rest, struct types t,
+                       const struct sql_shape *shape, struct sql_value *out)
+{
+    struct types branch = {t.writer, shape ? t.reader : NULL};
+    const struct sql_member *m = NULL;
+    int64_t index;
+
+    if (t.writer->kind == AVRO_UNION) {
+        if (!avro_take_long(rest, 0, t.writer->members.n - 1, &index))
+            return false;
+        branch.writer = t.writer->members.v[index].type;
+    }
+    branch.reader = resolve_type(c, branch);
+    if (!shape || shape->kind != SQL_STRUCT || branch.writer->kind == AVRO_NULL ||
+        !is_choice(branch.reader ? t.reader : t.writer))
+        return read_branch(c, rest, branch, shape, out);
+    if (branch.reader)
+        m = sql_shape_find(shape, SLICE(avro_short_name(branch.reader->name)));
+    if (!m && !is_choice(t.writer))
+        return read_branch(c, rest, branch, shape, out);
+    m = m ?: sql_shape_find(shape, SLICE(avro_short_name(branch.writer->name)));
+    if (!m)
+        sql_note_unknown(c, shape, SLICE(avro_short_name(branch.writer->name)));
+    return read_member(c, rest, branch, m, sql_take_struct(c, shape, out));
 }
 
 /* If the whole schema is `bytes`, Confluent's serializers leave out the length. */
 static bool read_avro(struct sql_coding *c, struct slice data, const struct sql_shape *shape,
                       struct sql_value *out)
 {
-    const struct avro_type *t = avro_root(c->schema);
+    const struct types t = {avro_root(c->schema), c->reader ? avro_root(c->reader) : NULL};
 
-    return t->kind == AVRO_BYTES ? convert_bytes(c, t, data, shape, out)
-                                 : read_value(c, &data, t, shape, out) && data.len == 0;
+    return t.writer->kind == AVRO_BYTES
+               ? convert_bytes(c, (struct types){t.writer, resolve_type(c, t)}, data, shape, out)
+               : read_value(c, &data, t, shape, out) && data.len == 0;
 }
 
 /* ---- writing ---- */
@@ -383,7 +575,8 @@ static bool write_scalar(struct sql_coding *c, const struct avro_type *t, const 
         return v->kind == SQL_BOOLEAN;
     case AVRO_INT:
     case AVRO_LONG:
-        if (!sql_kind_is_counted(v->kind) || __builtin_mul_overflow(v->integer, count_units(t, v->kind), &n))
+        n = v->kind == SQL_TIME || v->kind == SQL_TIMESTAMP ? time_unit_of(t).units_per_ms : 0;
+        if (!sql_kind_is_counted(v->kind) || __builtin_mul_overflow(v->integer, n ?: 1, &n))
             return false;
         avro_add_long(c->out, n);
         return t->kind == AVRO_LONG || n == (int32_t)n;
@@ -405,15 +598,6 @@ static bool write_scalar(struct sql_coding *c, const struct avro_type *t, const 
                 c->out);
         return write_bytes(c, t, v);
     }
-}
-
-/* The library writes it, as an empty record that has only this field. */
-static bool write_default(struct sql_coding *c, const struct avro_type *record, struct avro_member *field)
-{
-    const struct avro_type alone = {AVRO_RECORD, .name = record->name, .members = {field, &field, 1}};
-    const struct avro_schema schema = {{&avro_format}, .root = &alone};
-
-    return avro_encode(&c->work, &schema.schema, SLICE_NULL, SLICE("{}"), c->out);
 }
 
 static bool write_record(struct sql_coding *c, const struct avro_type *t, const struct sql_value *v,
@@ -458,17 +642,17 @@ static bool write_items(struct sql_coding *c, const struct avro_type *t, const s
 static bool write_union(struct sql_coding *c, const struct avro_type *t, const struct sql_value *v,
                         const struct sql_shape *shape)
 {
-    const bool is_choice = v->kind == SQL_STRUCT && !only_branch(t);
+    const bool has_choice = v->kind == SQL_STRUCT && is_choice(t);
     const struct sql_member *chosen = NULL;
     const struct sql_value null = SQL_NULL_VALUE;
     const size_t start = c->out->len;
 
-    for (int i = 0; is_choice && i < v->items.n; i++) {
+    for (int i = 0; has_choice && i < v->items.n; i++) {
         if (v->items.v[i].kind != SQL_NULL && chosen)
             return sql_misfit(c, "a union can have only one value");
         chosen = v->items.v[i].kind != SQL_NULL ? &shape->members[i] : chosen;
     }
-    if (is_choice)
+    if (has_choice)
         v = chosen ? &v->items.v[chosen->index] : &null;
     for (int i = 0; i < t->members.n && schema_step(&c->work, 1); i++, c->out->len = start) {
         const struct avro_type *branch = t->members.v[i].type;

@@ -6,16 +6,18 @@
 #include "sql/formats/format.h"
 #include "sql/formats/json.h"
 #include "sql/functions/time_pattern.h"
+#include "sql/types/calendar.h"
 
 struct side {
     enum sql_column_part which;
     const struct sql_serde *serde;
     const struct sql_format *format;
-    const struct sql_shape *shape;
-    VECTOR(int) slots;               /* of the columns that the shape has */
-    const struct schema *own_schema; /* of PROTOBUF_NOSR */
-    int32_t schema_id;               /* for writing; 0: it isn't chosen yet */
-    bool opens_envelopes;            /* Connect's, because no declared column names a part of them */
+    struct sql_shape *shape;
+    const struct sql_shape *time_shape; /* the part of `shape` that is the TIMESTAMP column; NULL: none */
+    VECTOR(int) slots;                  /* of the columns that the shape has */
+    const struct schema *own_schema;    /* of PROTOBUF_NOSR */
+    int32_t schema_id;                  /* for writing; 0: it isn't chosen yet */
+    bool opens_envelopes;               /* Connect's, because no declared column names a part of them */
     struct bytes bytes;
 };
 
@@ -25,8 +27,11 @@ struct codec {
     struct arena arena;
     struct side key, value;
     int time_slot; /* -1: the source has no TIMESTAMP */
+    struct sql_time_unit
+        time_unit; /* what the schema of the record that is being decoded says about that slot */
     const struct sql_time_pattern *time_pattern;
     struct sql_time_zones zones;
+    struct sql_unknown_field unknown; /* of that record */
 };
 
 struct sql_decoder {
@@ -51,6 +56,12 @@ static void codec_init(struct codec *c, struct heap *heap, struct sql_cluster *c
     c->time_slot = source->timestamp_column ? sql_source_find(source, source->timestamp_column) : -1;
 }
 
+/* `index` counts among the side's slots. */
+static struct sql_shape *shape_of_column(const struct side *p, int index)
+{
+    return p->serde->is_unwrapped ? p->shape : p->shape->members[index].shape;
+}
+
 static void part_init(struct codec *c, struct side *p, const bool *is_used)
 {
     struct arena *a = &c->arena;
@@ -67,6 +78,9 @@ static void part_init(struct codec *c, struct side *p, const bool *is_used)
     for (int i = 0; i < c->source->columns.n; i++)
         if (c->source->columns.v[i].part == p->which && (!is_used || is_used[i]))
             *vector_add(a, &p->slots) = i;
+    for (int i = 0; i < p->slots.n; i++)
+        if (p->slots.v[i] == c->time_slot)
+            p->time_shape = shape_of_column(p, i);
     bytes_init(&p->bytes, a->heap);
     (void)bytes_more(&p->bytes, 1); /* so that no bytes differ from null */
 }
@@ -113,9 +127,9 @@ static bool use_own_schema(struct codec *c, struct side *p, struct sql_coding *c
 static const struct sql_format *use_schema(struct codec *c, const struct side *p, int32_t id,
                                            struct sql_coding *coding, struct sql_error *e)
 {
-    struct sql_schema schema = {0};
+    struct sql_schema schema = {0}, reader = {0};
 
-    if (id > 0 && !sql_registry_by_id(c->cluster, id, &schema, e)) {
+    if (id > 0 && !sql_schema_find_reader(c->cluster, p->serde, id, &schema, &reader, e)) {
         const char *subject = sql_part_subject(coding->work.arena, c->source, p->which);
 
         if (p->format->uses_registry &&
@@ -127,6 +141,7 @@ static const struct sql_format *use_schema(struct codec *c, const struct side *p
     const enum sql_serde_kind kind = sql_serde_for_schema(schema.type);
 
     coding->schema = schema.parsed;
+    coding->reader = reader.id == schema.id ? NULL : reader.parsed;
     if (id <= 0)
         sql_fail(e, "the %s doesn't begin with the id of a schema, as the format %s does",
                  sql_part_name(p->which), p->format->name);
@@ -153,7 +168,11 @@ static bool find_time(struct codec *c, const struct sql_value *row, bool is_tomb
 
     if (v->kind == SQL_NULL)
         return sql_fail(e, "the TIMESTAMP column %s is NULL", s->timestamp_column);
-    *ms = v->integer;
+    if (c->time_unit.kind && c->time_unit.kind != SQL_TIMESTAMP)
+        return sql_fail(e, "the TIMESTAMP column %s is a %s according to its schema", s->timestamp_column,
+                        sql_kind_name(c->time_unit.kind));
+    *ms = sql_time_in_ms(v->integer,
+                         c->time_unit.units_per_ms ?: s->columns.v[c->time_slot].field.type->units_per_ms);
     if (v->kind == SQL_STRING) {
         c->time_pattern =
             c->time_pattern ?: sql_time_pattern_compile(&c->arena, SLICE(s->timestamp_format), e);
@@ -198,6 +217,44 @@ void sql_decoder_drop(struct sql_decoder *d)
         codec_drop(&d->codec);
 }
 
+/* A star takes the whole record only if nothing drops a column later, as SELECT id FROM (SELECT * …) does. */
+static bool watch_side(struct sql_decoder *d, struct side *p, const struct sql_demand *demands)
+{
+    struct codec *c = &d->codec;
+    bool has_star = !demands, uses_all = true, watches = false;
+
+    if (!p->serde->is_sampled && !p->serde->is_from_subject)
+        return false;
+    for (int i = 0; demands && i < c->source->columns.n; i++) {
+        has_star |= demands[i].is_in_star;
+        uses_all &= d->is_used[i] || c->source->columns.v[i].part != p->which;
+    }
+    for (int i = 0; i < p->slots.n; i++) {
+        const struct sql_field *field = &c->source->columns.v[p->slots.v[i]].field;
+
+        if (field->type->kind < SQL_ARRAY || (demands && !demands[p->slots.v[i]].is_whole))
+            continue;
+        sql_shape_watch(shape_of_column(p, i), arena_printf(&c->arena, "the column %s", field->name));
+        watches = true;
+    }
+    if (!has_star || !uses_all || p->serde->is_unwrapped)
+        return watches;
+    p->shape->watched_place = arena_printf(&c->arena, "the %s", sql_part_name(p->which));
+    return true;
+}
+
+bool sql_decoder_watch(struct sql_decoder *d, const struct sql_demand *demands)
+{
+    const bool watches_key = watch_side(d, &d->codec.key, demands);
+
+    return watch_side(d, &d->codec.value, demands) || watches_key;
+}
+
+struct sql_unknown_field sql_decoder_unknown_field(const struct sql_decoder *d)
+{
+    return d->codec.unknown;
+}
+
 static struct slice without_frame(struct slice data)
 {
     return slice_of(data.p + SCHEMA_FRAME_BYTES, data.len - SCHEMA_FRAME_BYTES);
@@ -221,7 +278,14 @@ static bool read_part(struct codec *c, struct side *p, struct slice data, struct
     } else if (format->print_schema && !use_own_schema(c, p, &coding, e)) {
         return false;
     }
-    return format->read(&coding, data, p->shape, out) || fail_part(c, p, &coding, e);
+    coding.time_shape = p->time_shape;
+    if (!format->read(&coding, data, p->shape, out))
+        return fail_part(c, p, &coding, e);
+    if (coding.unknown.place)
+        c->unknown = coding.unknown;
+    if (p->time_shape)
+        c->time_unit = coding.time_unit;
+    return true;
 }
 
 static void fill_slots(const struct sql_decoder *d, const struct side *p, const struct sql_value *whole,
@@ -336,6 +400,7 @@ bool sql_decode(struct sql_decoder *d, const struct sql_record *record, struct a
     struct slice key_data = record->key;
     int64_t time_ms = record->timestamp;
 
+    c->unknown = (struct sql_unknown_field){0};
     if (record->has_unreadable_headers && d->header_slots.n > 0)
         return sql_fail(e, "the record has more headers than can be read");
     if (key_data.p && s->window.kind && !take_window(&s->window, &key_data, bounds, e))

@@ -16,6 +16,19 @@ void sql_decoder_drop(struct sql_decoder *d); /* NULL is fine */
 bool sql_decode(struct sql_decoder *d, const struct sql_record *record, struct arena *a,
                 struct sql_value *row, bool *is_tombstone, struct sql_error *e);
 
+/* Columns that come from a sample or a subject may lack fields of a record. A query misses such a field if it has a star for the source, or
+ * takes the STRUCT around the field as a whole. Columns that a user has declared leave fields out on purpose. */
+struct sql_unknown_field {
+    const char *place; /* such as "the value" or "the column user"; NULL: there is no such field */
+    const char *name;  /* printable. It is a part of the record, so it doesn't belong into a log */
+};
+#define SQL_UNKNOWN_FIELD_ADVICE "to get such fields, declare them with CREATE STREAM or CREATE TABLE"
+/* From now on the decoder looks for the fields that a query with these demands misses, in the used columns. NULL: for all. Returns whether
+ * there can be any. */
+bool sql_decoder_watch(struct sql_decoder *d, const struct sql_demand *demands);
+/* The first such field of the record that was decoded last. It is valid as long as that record's row. */
+struct sql_unknown_field sql_decoder_unknown_field(const struct sql_decoder *d);
+
 /* A row on its way to a topic or a client. */
 struct sql_change {
     const struct sql_value *values; /* one for each column */

@@ -374,7 +374,7 @@ static bool add_declared_columns(struct declaration *d)
 
 static bool add_registered_columns(struct declaration *d, enum sql_column_part part)
 {
-    const struct sql_serde *serde = serde_of(d, part);
+    struct sql_serde *serde = serde_of(d, part);
 
     if (fields_of(d, part).n > 0)
         return !serde->schema_id ||
@@ -391,6 +391,7 @@ static bool add_registered_columns(struct declaration *d, enum sql_column_part p
             "the schema of the %s has no fields; WRAP_SINGLE_VALUE=false makes a whole value one column",
             sql_part_name(part));
     sql_part_add_columns(d->arena, &d->source, part, type);
+    serde->is_from_subject = !serde->schema_id;
     return true;
 }
 
@@ -444,7 +445,7 @@ struct sql_source *sql_source_declare(struct sql_cluster *c, struct arena *a,
     if (fields_of(&d, SQL_IN_VALUE).n == 0 && d.source.value.kind == SQL_SERDE_JSON)
         d.source.value.is_unwrapped = false; /* or each row would be a tombstone */
     if (d.source.columns.n > 0)
-        return finish(&d);
+        return sql_source_choose_readers(c, a, &d.source, e) ? finish(&d) : NULL;
     sql_fail_at(
         e, statement->name.place,
         "declare the columns of %s; they can only be left out if its topic has schemas or JSON records",
@@ -506,6 +507,8 @@ static bool derive_part(struct declaration *d, enum sql_column_part part)
     const char *format = sql_serde_name(serde->kind);
     bool is_kept;
 
+    serde->is_from_subject = false;
+    memset(serde->reader_ids, 0, sizeof(serde->reader_ids));
     if (!check_kept(d, part, &is_kept))
         return false;
     if (is_kept)

@@ -9,6 +9,7 @@
 #include <math.h>
 
 enum { CODING_BYTES_MAX = 128 << 20, NESTING_MAX = 32, TYPE_STEPS = 200, CONNECT_PRECISION = 64 };
+enum { SHOWN_NAME_BYTES_MAX = 100 };
 
 static const struct sql_format *const formats[] = {
     [SQL_SERDE_NONE] = &sql_none_format,
@@ -61,7 +62,7 @@ static uint32_t hash_name(struct slice name)
     return (uint32_t)(((letters | 0x20202020) + n) * 0x9e3779b97f4a7c15 >> 40);
 }
 
-const struct sql_shape *sql_shape_new(struct arena *a, const struct sql_type *type)
+struct sql_shape *sql_shape_new(struct arena *a, const struct sql_type *type)
 {
     struct sql_shape *s = arena_alloc(a, sizeof(*s));
 
@@ -81,6 +82,16 @@ const struct sql_shape *sql_shape_new(struct arena *a, const struct sql_type *ty
         *bucket = &s->members[i];
     }
     return s;
+}
+
+void sql_shape_watch(struct sql_shape *shape, const char *place)
+{
+    if (!shape)
+        return;
+    shape->watched_place = place;
+    sql_shape_watch(shape->element, place);
+    for (int i = 0; i < shape->n_members; i++)
+        sql_shape_watch(shape->members[i].shape, place);
 }
 
 const struct sql_member *sql_shape_find(const struct sql_shape *shape, struct slice name)
@@ -139,6 +150,15 @@ bool sql_misfit_in(struct sql_coding *c, const struct sql_member *member)
     return false;
 }
 
+void sql_note_unknown(struct sql_coding *c, const struct sql_shape *shape, struct slice name)
+{
+    if (!shape->watched_place || c->unknown.place)
+        return;
+    name = slice_head(name, SHOWN_NAME_BYTES_MAX);
+    c->unknown = (struct sql_unknown_field){
+        shape->watched_place, arena_str(c->work.arena, slice_head(name, utf8_printable_len(name)))};
+}
+
 /* ---- from records to values ---- */
 
 bool sql_kind_is_counted(enum sql_kind kind)
@@ -174,6 +194,28 @@ bool sql_take_integer(struct sql_coding *c, int64_t number, const struct sql_sha
     default:
         return sql_take_scalar(c, SQL_DECIMAL_VALUE(number, 0), shape, out);
     }
+}
+
+bool sql_take_time(struct sql_coding *c, int64_t time, struct sql_time_unit unit,
+                   const struct sql_shape *shape, struct sql_value *out)
+{
+    const int32_t own_units = shape->type->units_per_ms, units = unit.units_per_ms ?: 1;
+    const enum sql_kind kind = own_units ? SQL_TIMESTAMP : shape->kind;
+
+    if (!unit.kind || kind < SQL_DATE || kind > SQL_TIMESTAMP) {
+        if (shape == c->time_shape)
+            c->time_unit = unit;
+        return sql_take_integer(c, time, shape, out);
+    }
+    const bool widens = unit.kind == SQL_DATE && kind == SQL_TIMESTAMP;
+    const __int128 scaled = (__int128)time * (widens ? SQL_DAY_MS : 1) * (own_units ?: 1),
+                   converted = scaled / units - (scaled % units < 0);
+
+    if (unit.kind != kind && !widens)
+        return sql_misfit(c, arena_printf(c->work.arena, "its schema has a %s there, and no %s",
+                                          sql_kind_name(unit.kind), sql_kind_name(kind)));
+    return converted == (int64_t)converted ? sql_take_integer(c, (int64_t)converted, shape, out)
+                                           : sql_misfit_type(c, shape);
 }
 
 bool sql_take_scalar(struct sql_coding *c, struct sql_value found, const struct sql_shape *shape,

@@ -6,23 +6,31 @@
  * Always: records and schemas are hostile, so all work on them stays within the limits of schema/work.h. */
 #pragma once
 #include "sql/common/registry.h"
-#include "sql/formats/source.h"
+#include "sql/formats/codec.h"
 
 /* A type, with an index that finds a field by its name in a record. */
 struct sql_shape {
     enum sql_kind kind;
     const struct sql_type *type;
-    const struct sql_shape *key, *element;
+    struct sql_shape *key, *element;
     struct sql_member {
         struct slice name;
         bool keeps_case;
         int index;
-        const struct sql_shape *shape;
+        struct sql_shape *shape;
         const struct sql_member *next; /* in its bucket */
     } * members;
     const struct sql_member **buckets;
     int n_members;
     uint32_t mask;
+    /* STRUCT: a field of a record that is no member is noted, with this place. NULL: nobody would miss such a field. */
+    const char *watched_place;
+};
+
+/* What an integer counts, according to a schema. */
+struct sql_time_unit {
+    enum sql_kind kind;   /* DATE (days), TIME or TIMESTAMP. SQL_NULL: the integer is no time */
+    int32_t units_per_ms; /* 0: whole milliseconds */
 };
 
 /* The work on one part of one record, or on its schema. */
@@ -30,9 +38,13 @@ struct sql_coding {
     struct schema_work work;
     const struct sql_serde *serde;
     const struct schema *schema; /* the writer's */
+    const struct schema *reader; /* Avro's reader's schema; NULL: none, or the writer's own */
     struct bytes *out;           /* when reading: room for a text */
     bool keeps_case;             /* type_of() leaves names as they are */
     const char *message_name;    /* type_of() sets it to the message of a .proto file that it has taken */
+    const struct sql_shape *time_shape; /* that of the BIGINT that gives the row's time; NULL: none */
+    struct sql_time_unit time_unit;     /* reading sets it to what the schema says about that BIGINT */
+    struct sql_unknown_field unknown;   /* reading sets it to the first one */
     const char *why;
     const struct sql_member *member; /* the outermost one that has failed */
 };
@@ -60,7 +72,8 @@ const struct sql_format *sql_format_of(enum sql_serde_kind kind);
 bool sql_serde_by_name(const char *name, enum sql_serde_kind *out);
 enum sql_serde_kind sql_serde_for_schema(enum schema_type type);
 
-const struct sql_shape *sql_shape_new(struct arena *a, const struct sql_type *type);
+struct sql_shape *sql_shape_new(struct arena *a, const struct sql_type *type);
+void sql_shape_watch(struct sql_shape *shape, const char *place); /* each STRUCT in it; NULL is fine */
 /* The member of that name, or else of that name in upper case. NULL: there is none. */
 const struct sql_member *sql_shape_find(const struct sql_shape *shape, struct slice name);
 
@@ -71,12 +84,18 @@ bool sql_misfit(struct sql_coding *c, const char *why);
 bool sql_misfit_type(struct sql_coding *c, const struct sql_shape *shape);
 bool sql_misfit_in(struct sql_coding *c, const struct sql_member *member); /* NULL is fine */
 
+/* Says that the record has a value other than null in a field that the shape lacks. */
+void sql_note_unknown(struct sql_coding *c, const struct sql_shape *shape, struct slice name);
+
 /* Each makes a value of the shape from what a record has, if that fits. */
 struct sql_item_list {
     VECTOR(struct sql_value);
 };
 bool sql_take_integer(struct sql_coding *c, int64_t number, const struct sql_shape *shape,
                       struct sql_value *out);
+/* A time keeps its meaning: it is converted to the column's unit, or doesn't fit. Only a column of plain numbers takes it as it is. */
+bool sql_take_time(struct sql_coding *c, int64_t time, struct sql_time_unit unit,
+                   const struct sql_shape *shape, struct sql_value *out);
 bool sql_take_scalar(struct sql_coding *c, struct sql_value found, const struct sql_shape *shape,
                      struct sql_value *out);
 bool sql_take_text(struct sql_coding *c, struct slice text, const struct sql_shape *shape,
@@ -109,6 +128,11 @@ void sql_add_field(struct sql_coding *c, struct sql_fields *fields, const char *
 enum sql_kind sql_connect_kind(struct slice name, enum sql_kind plain);
 const struct sql_type *sql_connect_decimal(struct sql_coding *c, int64_t precision, int64_t scale);
 
+/* ---- avro.c ---- */
+
+/* Whether records of the writer's schema are resolved against this one: both describe the same thing, perhaps in other versions. */
+bool sql_avro_is_reader_for(const struct schema *reader, const struct schema *writer);
+
 /* ---- source.c ---- */
 
 enum { SQL_FIELDS_MAX = 2000 }; /* of a source, or of a STRUCT in it */
@@ -133,6 +157,9 @@ bool sql_schema_find(struct sql_cluster *c, struct arena *a, const struct sql_so
 /* If `data` says which message of a .proto file is meant, that becomes the serde's `schema_name`. */
 const struct sql_type *sql_schema_type(struct arena *a, const struct sql_schema *schema,
                                        struct sql_serde *serde, struct slice data, struct sql_error *e);
+/* Finds the schema with that id, and the first of the serde's readers that is for it. Without such a reader, `reader` is the writer's. */
+bool sql_schema_find_reader(struct sql_cluster *c, const struct sql_serde *serde, int32_t id,
+                            struct sql_schema *writer, struct sql_schema *reader, struct sql_error *e);
 /* Makes a schema from the part's columns. */
 const struct schema *sql_schema_make(struct arena *a, const struct sql_source *source,
                                      enum sql_column_part part, struct sql_error *e);

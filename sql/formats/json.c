@@ -132,6 +132,8 @@ static const uint8_t *read_struct(struct sql_coding *c, const uint8_t *p, const 
         const struct sql_member *m = sql_shape_find(shape, name);
         const bool is_own = m && (m->keeps_case || slice_eq(m->name, name));
 
+        if (!m && shape->watched_place && *p != 'n')
+            sql_note_unknown(c, shape, name);
         if (!m || (!is_own && has_own_spelling[m->index])) {
             p = json_skip_value(p, end);
             continue;

@@ -346,6 +346,13 @@ static int find_run(const struct pb_values *values, const struct pb_node *field)
     return low;
 }
 
+static bool has_value(const struct pb_values *values, const struct pb_node *field)
+{
+    const int at = find_run(values, field);
+
+    return at < values->n && values->v[at].field == field;
+}
+
 static bool read_field(struct sql_coding *c, const struct pb_values *values, const struct pb_node *field,
                        const struct sql_shape *shape, struct sql_value *out)
 {
@@ -383,6 +390,8 @@ static bool read_fields(struct sql_coding *c, const struct pb_node *message, con
 
         if (!schema_step(&c->work, 1) || (m && !read_field(c, values, message->members.v[i], m->shape, &v)))
             return sql_misfit_in(c, outer ?: m);
+        if (!m && shape->watched_place && has_value(values, message->members.v[i]))
+            sql_note_unknown(c, shape, SLICE(message->members.v[i]->name));
         if (v.kind != SQL_NULL)
             (outer ? sql_take_struct(c, outer->shape, &fields[outer->index]) : fields)[m->index] = v;
     }
@@ -394,6 +403,7 @@ static bool read_scalar_message(struct sql_coding *c, const struct pb_node *mess
                                 struct sql_value *out)
 {
     const enum sql_kind kind = kind_of_message(message);
+    const struct sql_time_unit unit = {.kind = kind};
     int64_t part[PARTS_MAX] = {0}, days;
     __int128 ms;
 
@@ -404,11 +414,11 @@ static bool read_scalar_message(struct sql_coding *c, const struct pb_node *mess
                                  out);
     if (kind == SQL_DATE)
         return date_to_days((struct date){(int)part[0], (int)part[1], (int)part[2]}, &days)
-                   ? sql_take_integer(c, days, shape, out)
+                   ? sql_take_time(c, days, unit, shape, out)
                    : sql_misfit_type(c, shape);
     ms = kind == SQL_TIME ? (part[0] * 60 + part[1]) * 60 + part[2] : part[0];
     ms = ms * 1000 + part[kind == SQL_TIME ? 3 : 1] / NS_PER_MS;
-    return ms == (int64_t)ms ? sql_take_integer(c, (int64_t)ms, shape, out) : sql_misfit_type(c, shape);
+    return ms == (int64_t)ms ? sql_take_time(c, (int64_t)ms, unit, shape, out) : sql_misfit_type(c, shape);
 }
 
 /* It goes no deeper than the shape. */

@@ -13,7 +13,7 @@ enum {
     SAMPLE_BYTES = 4 << 20, /* at each end */
     SAMPLE_PARTITIONS = 8,
     SAMPLE_TOMBSTONES = 100000,
-    SAMPLE_SCHEMAS = 32,
+    SAMPLE_SCHEMAS = SQL_READERS_MAX,
     MANY_RECORDS = 10, /* beside so many, a single one of another format adds no columns */
     ENVELOPE_BYTES_MAX = 16 << 10,
 };
@@ -185,7 +185,7 @@ static const struct sql_type *merge_types(struct arena *a, const struct sql_type
         return first ?: other;
     if (sql_kind_is_number(first->kind) && first->kind != SQL_DOUBLE && other->kind == SQL_DOUBLE)
         return first->kind == SQL_INTEGER ? other : first;
-    if (sql_kind_is_number(first->kind) && sql_kind_is_number(other->kind))
+    if (sql_kind_is_number(first->kind) && sql_kind_is_number(other->kind) && !first->units_per_ms)
         return sql_type_common(a, first, other) ?: first;
     if (first->kind != other->kind || first->kind < SQL_ARRAY)
         return first;
@@ -216,11 +216,52 @@ static int compare_counts(const void *left, const void *right)
     return y->count - x->count ?: y->id - x->id;
 }
 
+static int compare_ids(const void *left, const void *right)
+{
+    return *(const int32_t *)right - *(const int32_t *)left;
+}
+
+/* Takes the sample's schemas as Avro's readers. The subject's newest comes first; of the others, a higher id counts as newer. If the
+ * reader of the most common schema can read it, the reader gets to decide the types and the order of the columns. */
+static bool choose_readers(struct sample *s, struct census *c, int32_t *ids, struct sql_error *e)
+{
+    struct sql_serde serde = {0};
+    struct sql_schema common, reader = {0};
+    struct seen_schema *seen = c->schemas.v;
+    const int n = MIN(c->schemas.n, SAMPLE_SCHEMAS);
+
+    if (n < 2 || c->part == SQL_IN_KEY || !sql_registry_by_id(s->cluster, seen[0].id, &common, e) ||
+        !common.parsed || common.type != SCHEMA_AVRO)
+        return !e->interrupted;
+    if (!sql_schema_find(s->cluster, s->arena, s->source, c->part, &reader, e) && !e->is_denied)
+        return false;
+    for (int i = 0; i < n; i++)
+        serde.reader_ids[i] = seen[i].id == reader.id ? INT32_MAX : seen[i].id;
+    qsort(serde.reader_ids, (size_t)n, sizeof(*ids), compare_ids);
+    if (serde.reader_ids[0] == INT32_MAX && reader.id)
+        serde.reader_ids[0] = reader.id;
+    memcpy(ids, serde.reader_ids, sizeof(serde.reader_ids));
+    if (!sql_schema_find_reader(s->cluster, &serde, seen[0].id, &common, &reader, e))
+        return false;
+    struct schema_work work = schema_work_begin(s->arena, sql_cluster_random(s->cluster));
+
+    for (int i = 1; i < n; i++)
+        if (seen[i].id == reader.id && schema_can_read(&work, reader.parsed, common.parsed)) {
+            const struct seen_schema newer = seen[i];
+
+            vector_remove(&c->schemas, i, 1);
+            *vector_insert(s->arena, &c->schemas, 0) = newer;
+            break;
+        }
+    return true;
+}
+
 /* Leaves *type NULL if the records have no schemas. The registry is needed only if most of them clearly have one. */
 static bool type_from_schemas(struct sample *s, struct census *c, struct sql_serde *serde,
                               const struct sql_type **type, struct sql_error *e)
 {
     struct sql_schema schema = {0};
+    int32_t reader_ids[SQL_READERS_MAX] = {0};
     int clear = 0;
 
     for (int i = 0; i < c->schemas.n; i++)
@@ -234,6 +275,8 @@ static bool type_from_schemas(struct sample *s, struct census *c, struct sql_ser
 
     if (s->n == 0 && schema.parsed)
         *vector_add(s->arena, &c->schemas) = (struct seen_schema){.id = schema.id};
+    if (2 * clear > c->total && !choose_readers(s, c, reader_ids, e))
+        return false;
     for (int i = 0; i < MIN(c->schemas.n, SAMPLE_SCHEMAS) && !(may_be_longs && c->part == SQL_IN_KEY); i++) {
         if (!sql_registry_by_id(s->cluster, c->schemas.v[i].id, &schema, e)) {
             if (e->is_denied && *type)
@@ -247,6 +290,10 @@ static bool type_from_schemas(struct sample *s, struct census *c, struct sql_ser
 
         if (!found || (may_be_longs && found->kind != SQL_STRUCT))
             continue;
+        if (!*type && schema.type == SCHEMA_AVRO) {
+            memcpy(own.reader_ids, reader_ids, sizeof(reader_ids));
+            own.reader_ids[0] = own.reader_ids[0] ?: schema.id;
+        }
         if (!*type)
             *serde = own;
         *type = *type && c->part == SQL_IN_KEY ? *type : merge_types(s->arena, *type, found);

@@ -1,12 +1,13 @@
 /* The stored form of a source, version 1. It is a JSON object, which leaves out what is false, 0 or NULL:
  *
  *   source  {"version":1, the attributes below, "key":serde, "value":serde, "columns":[column…]}
- *   serde   {"format":"JSON", the attributes below}
+ *   serde   {"format":"JSON", the attributes below, "reader_ids":[id…]}
  *   column  a field, with the attributes below
  *   field   a type, with "name" and "keeps_case"
- *   type    {"type":"DECIMAL", "precision", "scale", "holds_times", "key":type, "element":type, "fields":[field…]}
+ *   type    {"type":"DECIMAL", "precision", "scale", "holds_times", "units_per_ms", "key":type, "element":type, "fields":[field…]}
  *
- * The enums among the attributes are stored as their numbers. */
+ * The enums among the attributes are stored as their numbers. Unknown members are ignored. 0.3.0 doesn't know "from_subject", "reader_ids"
+ * and "units_per_ms", and reads such a source as it reads its own. */
 #include "sql/formats/format.h"
 
 enum { VERSION = 1 };
@@ -47,6 +48,7 @@ static const struct attribute serde_attributes[] = {
     {"schema_id", AT(sql_serde, schema_id), NUMBER, 0, INT32_MAX},
     {"nullables", AT(sql_serde, nullables), NUMBER, 0, SQL_NULL_AS_WRAPPER},
     {"sampled", AT(sql_serde, is_sampled), FLAG},
+    {"from_subject", AT(sql_serde, is_from_subject), FLAG},
     {"envelope", AT(sql_serde, envelope), TEXT},
     {0},
 };
@@ -64,6 +66,11 @@ static const struct attribute field_attributes[] = {
 static const struct attribute decimal_attributes[] = {
     {"precision", AT(sql_type, precision), NUMBER, 1, SQL_PRECISION_MAX},
     {"scale", AT(sql_type, scale), NUMBER, 0, SQL_PRECISION_MAX},
+    {0},
+};
+
+static const struct attribute bigint_attributes[] = {
+    {"units_per_ms", AT(sql_type, units_per_ms), NUMBER, 0, 1000000},
     {0},
 };
 
@@ -108,6 +115,7 @@ static void save_field(struct json *j, const char *name, struct sql_field field,
         save_attributes(j, column_attributes, column);
     json_str(j, "type", sql_kind_name(t->kind));
     save_attributes(j, decimal_attributes, t);
+    save_attributes(j, bigint_attributes, t);
     if (t->holds_times)
         json_bool(j, "holds_times", true);
     if (t->key)
@@ -128,6 +136,12 @@ static void save_serde(struct json *j, const char *name, const struct sql_serde 
     json_open(j, name, '{');
     json_str(j, "format", sql_serde_name(serde->kind));
     save_attributes(j, serde_attributes, serde);
+    if (serde->reader_ids[0]) {
+        json_open(j, "reader_ids", '[');
+        for (int i = 0; i < SQL_READERS_MAX && serde->reader_ids[i]; i++)
+            json_int(j, NULL, serde->reader_ids[i]);
+        json_close(j, ']');
+    }
     json_close(j, '}');
 }
 
@@ -189,6 +203,10 @@ static const struct sql_type *load_type(struct arena *a, const struct doc *saved
     if (t.kind == SQL_KINDS || depth == SQL_DEPTH_MAX)
         return NULL;
     switch (t.kind) {
+    case SQL_BIGINT:
+        if (!load_attributes(a, saved, bigint_attributes, &t))
+            return NULL;
+        return t.units_per_ms ? sql_type_bigint_of_times(a, t.units_per_ms) : sql_type_of(SQL_BIGINT);
     case SQL_DECIMAL:
         return load_attributes(a, saved, decimal_attributes, &t) && t.scale <= t.precision
                    ? sql_type_decimal(a, t.precision, t.scale)
@@ -221,6 +239,14 @@ static bool load_field(struct arena *a, const struct doc *saved, int depth, stru
 
 static bool load_serde(struct arena *a, const struct doc *saved, struct sql_serde *out)
 {
+    const struct doc *readers = doc_get(saved, "reader_ids");
+    int64_t id;
+
+    for (int i = 0; i < doc_length(readers); i++) {
+        if (i == SQL_READERS_MAX || !doc_int(doc_at(readers, i), 1, INT32_MAX, &id))
+            return false;
+        out->reader_ids[i] = (int32_t)id;
+    }
     return sql_serde_by_name(doc_str(doc_get(saved, "format")) ?: "", &out->kind) &&
            load_attributes(a, saved, serde_attributes, out);
 }

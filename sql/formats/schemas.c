@@ -27,6 +27,49 @@ const struct sql_type *sql_schema_type(struct arena *a, const struct sql_schema 
     return NULL;
 }
 
+/* ---- Avro's reader's schemas ---- */
+
+static bool is_avro(const struct sql_schema *schema)
+{
+    return schema->parsed && schema->type == SCHEMA_AVRO;
+}
+
+/* A reader's schema that was deleted, or that the user may not read, is passed over. */
+bool sql_schema_find_reader(struct sql_cluster *c, const struct sql_serde *serde, int32_t id,
+                            struct sql_schema *writer, struct sql_schema *reader, struct sql_error *e)
+{
+    for (int i = 0; sql_registry_by_id(c, id, writer, e); i++) {
+        *reader = *writer;
+        if (i == SQL_READERS_MAX || !serde->reader_ids[i] || serde->reader_ids[i] == id || !is_avro(writer))
+            return true;
+        const bool is_found = sql_registry_by_id(c, serde->reader_ids[i], reader, e);
+
+        if (!is_found && !e->is_denied)
+            return false;
+        if (is_found && is_avro(reader) && sql_avro_is_reader_for(reader->parsed, writer->parsed))
+            return true;
+    }
+    return false;
+}
+
+bool sql_source_choose_readers(struct sql_cluster *c, struct arena *a, struct sql_source *source,
+                               struct sql_error *e)
+{
+    for (enum sql_column_part part = SQL_IN_VALUE; part <= SQL_IN_KEY; part++) {
+        struct sql_serde *serde = part == SQL_IN_KEY ? &source->key : &source->value;
+        struct sql_schema newest;
+
+        if (serde->kind != SQL_SERDE_AVRO || serde->is_sampled)
+            continue;
+        if (!sql_schema_find(c, a, source, part, &newest, e))
+            return false;
+        serde->reader_ids[0] = is_avro(&newest) ? newest.id : 0;
+    }
+    return true;
+}
+
+/* ---- schemas for writing ---- */
+
 static const struct sql_type *type_of_part(struct arena *a, const struct sql_source *source,
                                            enum sql_column_part part)
 {

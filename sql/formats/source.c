@@ -45,27 +45,29 @@ static void add_to_scope(struct sql_scope *scope, struct sql_scope_column column
     *vector_add(scope->context->arena, &scope->columns) = column;
 }
 
-void sql_source_add_to_scope(const struct sql_source *source, const char *qualifier, int first_slot,
-                             struct sql_scope *scope)
+const struct sql_demand *sql_source_add_to_scope(const struct sql_source *source, const char *qualifier,
+                                                 int first_slot, struct sql_scope *scope)
 {
     const struct sql_column *columns = source->columns.v;
     const int n = source->columns.n;
+    struct sql_demand *demands = arena_alloc(scope->context->arena, (size_t)n * sizeof(*demands));
 
     for (int i = 0; i < n; i++)
         if (columns[i].part == SQL_IN_KEY)
-            add_to_scope(scope,
-                         (struct sql_scope_column){qualifier, columns[i].field, .slot = first_slot + i});
+            add_to_scope(scope, (struct sql_scope_column){qualifier, columns[i].field, first_slot + i,
+                                                          .demand = &demands[i]});
     for (int i = SQL_WINDOWSTART; i <= SQL_WINDOWEND && source->window.kind; i++)
         add_to_scope(scope, (struct sql_scope_column){qualifier, pseudo_fields[i], first_slot + n + i,
                                                       .is_time = true});
     for (int i = 0; i < n; i++)
         if (columns[i].part != SQL_IN_KEY)
-            add_to_scope(scope,
-                         (struct sql_scope_column){qualifier, columns[i].field, .slot = first_slot + i});
+            add_to_scope(scope, (struct sql_scope_column){qualifier, columns[i].field, first_slot + i,
+                                                          .demand = &demands[i]});
     for (int i = 0; i < SQL_PSEUDO_COLUMNS; i++)
         if (i != SQL_WINDOWSTART && i != SQL_WINDOWEND)
             add_to_scope(scope, (struct sql_scope_column){qualifier, pseudo_fields[i], first_slot + n + i,
                                                           .is_hidden = true, .is_time = i == SQL_ROWTIME});
+    return demands;
 }
 
 /* ---- the key and the value ---- */

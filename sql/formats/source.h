@@ -6,6 +6,8 @@
 #include "sql/common/cluster.h"
 #include "sql/expression/expression.h"
 
+enum { SQL_READERS_MAX = 32 };
+
 struct sql_serde {
     enum sql_serde_kind {
         SQL_SERDE_NONE,
@@ -28,6 +30,11 @@ struct sql_serde {
     } nullables; /* in protobuf */
     /* Nobody has declared it. So nothing is coerced with a loss, and each record shows whether it has a schema or Connect's envelope. */
     bool is_sampled;
+    /* Its columns are those of the subject's newest schema at the time of CREATE. */
+    bool is_from_subject;
+    /* Avro's reader's schemas, newest first; a 0 ends the list. A record is resolved against the first one that has the record's name.
+     * They are chosen with the columns, so a later version of the subject changes no result. */
+    int32_t reader_ids[SQL_READERS_MAX];
     /* Of a sampled key: the text of Connect's envelope up to its payload; NULL: it has none. */
     const char *envelope;
 };
@@ -96,6 +103,9 @@ struct sql_source *sql_source_derive(struct sql_cluster *c, struct arena *a,
 struct sql_source *sql_source_infer(struct sql_cluster *c, struct arena *a, const char *topic,
                                     struct sql_error *e);
 
+/* Takes the newest schema of each subject as the reader's, if the part has the format AVRO. */
+bool sql_source_choose_readers(struct sql_cluster *c, struct arena *a, struct sql_source *source,
+                               struct sql_error *e);
 /* Checks all that the decoder and the encoder rely on. */
 bool sql_source_check(struct arena *a, const struct sql_source *source, struct sql_error *e);
 /* Registers the schemas of its key and value, if their formats have any. */
@@ -106,9 +116,9 @@ static inline int sql_source_slots(const struct sql_source *source)
 {
     return source->columns.n + SQL_PSEUDO_COLUMNS;
 }
-/* Adds its columns in the order of SELECT *. Its row begins at `first_slot`. */
-void sql_source_add_to_scope(const struct sql_source *source, const char *qualifier, int first_slot,
-                             struct sql_scope *scope);
+/* Adds its columns in the order of SELECT *. Its row begins at `first_slot`. Returns a demand for each column, which compiling fills. */
+const struct sql_demand *sql_source_add_to_scope(const struct sql_source *source, const char *qualifier,
+                                                 int first_slot, struct sql_scope *scope);
 
 struct sql_source *sql_source_copy(struct arena *a, const struct sql_source *source);
 /* The stored form. Loading checks it as hostile input. */

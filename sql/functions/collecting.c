@@ -246,7 +246,7 @@ static void counts_put(struct sql_computation *c, struct bytes *state, struct en
     }
     if (change.tag > 0 && (!is_limited || count_entries(c, bytes_slice(state)) < HISTOGRAM_ENTRIES_MAX))
         append_entry(c, state, change);
-    else if (change.tag > 0 && c->call->context->runs_once)
+    else if (change.tag > 0)
         sql_give_error(c, "there are more than %d different values; use GROUP BY and COUNT",
                        HISTOGRAM_ENTRIES_MAX);
 }

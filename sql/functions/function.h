@@ -12,7 +12,11 @@ struct sql_context {
     struct arena scratch; /* has the values of expressions; the query resets it between rows */
     int64_t now_ms;       /* the query keeps it current, or fixed if it runs once */
     bool runs_once;       /* set it before compiling: NOW() is a constant then, and states may be larger */
-    uint64_t seed;        /* random */
+    /* Set it before compiling a persistent query that 0.3.0 has created. Its sums and rounded DECIMALs keep ksqlDB's types, which
+     * its topic has, and which overflow easily. */
+    bool has_narrow_types;
+    bool writes_topic; /* it is a persistent query, so consumers depend on its types */
+    uint64_t seed;                    /* random */
     struct sql_function_cache *cache; /* compiled patterns and time zones */
     /* If it is set, a CAST, an argument or an item that fails inside an expression is reported here and gives NULL, as in ksqlDB. */
     void (*report)(struct sql_context *c, const struct sql_error *e);

@@ -105,23 +105,25 @@ static int find_variable(struct slice word)
     return -1;
 }
 
-static enum sql_kind wanted_kind(struct slice word, enum sql_kind given)
+static enum sql_kind wanted_kind(struct slice word, const struct sql_type *given)
 {
     if (slice_is(word, "UNIT"))
         return SQL_BIGINT;
+    if (slice_is(word, "MOMENT") && given->units_per_ms)
+        return SQL_TIMESTAMP;
     if (slice_is(word, "MOMENT"))
-        return given == SQL_INTEGER || given == SQL_BIGINT ? SQL_BIGINT : SQL_TIMESTAMP;
+        return given->kind == SQL_INTEGER || given->kind == SQL_BIGINT ? SQL_BIGINT : SQL_TIMESTAMP;
     for (enum sql_kind kind = SQL_BOOLEAN; kind < SQL_KINDS; kind++)
         if (slice_is(word, sql_kind_name(kind)))
             return kind;
-    return given;
+    return given->kind;
 }
 
 static bool type_fits(struct form *form, const char *at, const struct sql_type *given, bool is_constant)
 {
     struct slice word = take_word(&at);
     int variable = find_variable(word);
-    enum sql_kind kind = wanted_kind(word, given->kind);
+    enum sql_kind kind = wanted_kind(word, given);
 
     if (given->kind == SQL_NULL || slice_is(word, "ANY"))
         return true;
@@ -135,7 +137,7 @@ static bool type_fits(struct form *form, const char *at, const struct sql_type *
         return *common && (variables[variable].kinds >> given->kind & 1);
     }
     if (kind != given->kind)
-        return also_accepted[kind] >> given->kind & 1;
+        return (also_accepted[kind] >> given->kind & 1) || (kind == SQL_TIMESTAMP && given->units_per_ms);
     if (kind == SQL_MAP)
         return type_fits(form, at + 1, given->key, false) &&
                type_fits(form, strchr(at, ' ') + 1, given->element, false);
@@ -157,7 +159,7 @@ static const struct sql_type *make_type(const struct form *form, const char *at,
     if (slice_is(word, "MAP"))
         return sql_type_map(form->arena, make_type(form, at + 1, given),
                             make_type(form, strchr(at, ' ') + 1, given));
-    return sql_type_of(wanted_kind(word, given->kind));
+    return sql_type_of(wanted_kind(word, given));
 }
 
 /* How many arguments fit, from the first on. -1: there are too few or too many. */

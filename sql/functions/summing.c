@@ -91,14 +91,17 @@ const struct sql_aggregator sql_aggregator_count = {count_add, count_retract, co
 
 /* ---- SUM and AVG ---- */
 
-/* ksqlDB's sum has the type of its terms. It has no one-time aggregates, so those can have more room. */
+/* A sum has the widest type of its kind. In ksqlDB it has the type of its terms, which two of them can overflow. Only an
+ * INTEGER in a topic stays as in ksqlDB, because a BIGINT would have other bytes, or a schema that old consumers can't read. */
 bool sql_prepare_sum(struct sql_call *call, struct sql_error *e)
 {
     const struct sql_type *type = call->type;
 
-    if (call->context->runs_once && type->kind == SQL_INTEGER)
+    if (call->context->has_narrow_types)
+        return true;
+    if (type->kind == SQL_BIGINT || (type->kind == SQL_INTEGER && !call->context->writes_topic))
         call->type = sql_type_of(SQL_BIGINT);
-    if (call->context->runs_once && type->kind == SQL_DECIMAL && type->precision < SQL_DECIMAL_DIGITS)
+    if (type->kind == SQL_DECIMAL && type->precision < SQL_DECIMAL_DIGITS)
         call->type = sql_type_decimal(call->context->arena, SQL_DECIMAL_DIGITS, type->scale);
     return true;
 }
@@ -210,6 +213,11 @@ static struct moments moments_load(struct sql_computation *c, struct slice state
     return m;
 }
 
+static bool is_finite(struct moments m)
+{
+    return isfinite(m.x) && isfinite(m.y) && isfinite(m.xx) && isfinite(m.yy) && isfinite(m.xy);
+}
+
 /* The pairwise update of Chan, Golub and LeVeque. Plain sums of squares would lose all digits of a small spread around a large mean. */
 static void moments_change(struct sql_computation *c, struct bytes *state, struct moments b)
 {
@@ -225,6 +233,8 @@ static void moments_change(struct sql_computation *c, struct bytes *state, struc
         both.yy = a.yy + b.yy + dy * dy / divisor;
         both.xy = a.xy + b.xy + dx * dy / divisor;
     }
+    if (!is_finite(both) && is_finite(a) && is_finite(b))
+        sql_give_error(c, "the sum of squares is too large for a DOUBLE");
     store(c, state, &both, sizeof(both));
 }
 

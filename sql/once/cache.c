@@ -43,7 +43,7 @@ struct once_copy {
     pthread_mutex_t lock; /* for the rest */
     struct once_database database;
     struct once_latest latest;
-    struct once_misfits misfits;
+    struct once_losses losses;
 };
 
 /* ---- the thread of a copy ---- */
@@ -70,6 +70,7 @@ static bool open_follower(struct follower *f)
 
     memset(is_used, true, (size_t)c->source->columns.n + ONCE_COPIED_PSEUDO_COLUMNS);
     f->decoder = sql_decoder_new(c->arena.heap, c->cluster, c->source, is_used);
+    (void)sql_decoder_watch(f->decoder, NULL);
     f->row = arena_alloc(&f->arena, n_slots * sizeof(*f->row));
     f->checked_ms = sql_cluster_monotonic_ms(c->cluster);
     if (!sql_cluster_find_topic_id(c->cluster, c->source->topic, SQL_ALL_BROKERS, &f->topic_id, &f->error) ||
@@ -121,9 +122,8 @@ static bool apply_record(struct follower *f, const struct sql_record *record)
     for (int i = 0; decoded == ONCE_ROW && i < c->source->columns.n + ONCE_COPIED_PSEUDO_COLUMNS; i++)
         sql_value_pack(&f->packed, &f->row[i]);
     pthread_mutex_lock(&c->lock);
-    if (decoded == ONCE_MISFIT) {
-        once_count_misfit(&c->misfits, &f->error);
-    } else if (decoded != ONCE_FAILED) {
+    once_count_loss(&c->losses, decoded, f->decoder, record, &f->error);
+    if (decoded == ONCE_ROW || decoded == ONCE_TOMBSTONE) {
         once_latest_key(&f->key, c->source, record, f->row);
         once_latest_put(&c->latest, bytes_slice(&f->key), record,
                         decoded == ONCE_ROW ? bytes_slice(&f->packed) : SLICE_NULL);
@@ -300,7 +300,7 @@ static bool wait_until_fresh(struct once_query *q, struct once_copy *c)
 }
 
 struct once_copy *once_copy_acquire(struct once_query *q, const struct sql_source *source,
-                                    struct once_misfits *misfits)
+                                    struct once_losses *losses)
 {
     q->packed.len = 0;
     sql_source_save(&(struct json){.out = &q->packed}, NULL, source);
@@ -317,7 +317,7 @@ struct once_copy *once_copy_acquire(struct once_query *q, const struct sql_sourc
         return NULL;
     }
     pthread_mutex_lock(&c->lock);
-    *misfits = c->misfits;
+    *losses = c->losses;
     pthread_mutex_unlock(&c->lock);
     return c;
 }

@@ -9,7 +9,7 @@ enum { ONCE_COPIED_PSEUDO_COLUMNS = SQL_WINDOWEND + 1 }; /* a copied row has the
 
 /* Waits while the copy loads. NULL: the query must read the topic itself, or was interrupted. */
 struct once_copy *once_copy_acquire(struct once_query *q, const struct sql_source *source,
-                                    struct once_misfits *misfits);
+                                    struct once_losses *losses);
 void once_copy_release(struct once_copy *c); /* NULL is fine */
 /* Returns the first row from `s->key` to `last_key` in `s->values`, and moves `s->key` past it. Null: there is none. */
 struct slice once_copy_next(struct once_copy *c, struct once_step *s, struct slice last_key);

@@ -22,7 +22,7 @@ struct once_topic {
     const char *name;
     VECTOR(struct scan *) scans;
     bool is_stored;
-    struct once_misfits misfits;
+    struct once_losses losses;
 };
 
 struct scan {
@@ -30,6 +30,7 @@ struct scan {
     const struct sql_source *source;
     struct once_topic *topic;
     struct once_bounds *bounds, *pseudo_bounds; /* for each slot */
+    const struct sql_demand *demands;           /* for each column */
     struct once_slots needed;
     bool has_keys;
     VECTOR(struct slice) keys; /* sorted: no other row of the table is wanted */
@@ -83,7 +84,7 @@ struct once_step *once_scan_new(struct once_query *q, const struct sql_source *s
                                                        : pseudo == SQL_WINDOWSTART || pseudo == SQL_WINDOWEND;
         s->bounds[i] = ONCE_NO_BOUNDS;
     }
-    sql_source_add_to_scope(source, qualifier, first_slot, scope);
+    s->demands = sql_source_add_to_scope(source, qualifier, first_slot, scope);
     for (int i = first_column; i < scope->columns.n; i++) {
         const struct sql_scope_column *column = &scope->columns.v[i];
 
@@ -212,8 +213,9 @@ static bool narrow_ranges(struct scan *s, struct sql_error *e)
     return true;
 }
 
-/* All columns of a declared table must fit, so that each query and the cache agree on which row is the latest. */
-static void create_decoder(struct scan *s)
+/* All columns of a declared table must fit, so that each query and the cache agree on which row is the latest. Returns whether the
+ * query can miss fields. */
+static bool create_decoder(struct scan *s)
 {
     struct once_query *q = s->step.query;
     bool *is_used = arena_alloc(q->arena, (size_t)s->step.slots.n);
@@ -224,6 +226,7 @@ static void create_decoder(struct scan *s)
     for (int i = 0; i < s->step.slots.n; i++)
         is_used[i] = i < n_checked || q->slots.v[s->step.slots.v[i]].is_needed;
     s->decoder = sql_decoder_new(q->o->heap, q->o->cluster, s->source, is_used);
+    return sql_decoder_watch(s->decoder, s->demands);
 }
 
 static struct once_ranges cover_scans(struct arena *a, const struct once_topic *t)
@@ -268,10 +271,12 @@ static bool begin_from_cache(struct once_query *q)
     int n_copied = s->source->columns.n + ONCE_COPIED_PSEUDO_COLUMNS;
     if (!s->has_keys || s->needed.v[s->needed.n - 1] >= s->step.slots.v[n_copied])
         return false;
-    s->copy = once_copy_acquire(q, s->source, &s->topic->misfits);
-    if (s->copy)
-        s->needed = (struct once_slots){.v = s->step.slots.v, .n = n_copied};
-    return s->copy;
+    if (!(s->copy = once_copy_acquire(q, s->source, &s->topic->losses)))
+        return false;
+    s->needed = (struct once_slots){.v = s->step.slots.v, .n = n_copied};
+    if (s->topic->losses.incomplete.count > 0 && !create_decoder(s)) /* a copy counts for every query */
+        s->topic->losses.incomplete.count = 0;
+    return true;
 }
 
 bool once_scans_begin(struct once_query *q)
@@ -288,22 +293,37 @@ bool once_scans_begin(struct once_query *q)
     return !q->database.has_failed;
 }
 
+static void report_losses(struct once_query *q, const struct once_topic *t)
+{
+    const struct once_misfits *skipped = &t->losses.skipped, *incomplete = &t->losses.incomplete;
+    struct sql_output *output = q->o->output;
+
+    if (skipped->count > 0)
+        output->notice(output,
+                       arena_printf(q->arena, "%lld record%s of %s didn't fit and %s at %s",
+                                    (long long)skipped->count, skipped->count == 1 ? "" : "s", t->name,
+                                    skipped->count == 1 ? "was skipped," : "were skipped, the first",
+                                    skipped->first.message));
+    if (incomplete->count > 0)
+        output->notice(
+            output,
+            arena_printf(
+                q->arena,
+                "%lld record%s of %s had fields that the result lacks,%s at %s; " SQL_UNKNOWN_FIELD_ADVICE,
+                (long long)incomplete->count, incomplete->count == 1 ? "" : "s", t->name,
+                incomplete->count == 1 ? "" : " the first", incomplete->first.message));
+}
+
 void once_scans_end(struct once_query *q)
 {
     for (int i = 0; i < q->topics.n; i++) {
         const struct once_topic *t = q->topics.v[i];
-        bool is_one = t->misfits.count == 1;
 
         for (int k = 0; k < t->scans.n; k++) {
             sql_decoder_drop(t->scans.v[k]->decoder);
             once_copy_release(t->scans.v[k]->copy);
         }
-        if (t->misfits.count > 0)
-            q->o->output->notice(q->o->output,
-                                 arena_printf(q->arena, "%lld record%s of %s didn't fit and %s at %s",
-                                              (long long)t->misfits.count, is_one ? "" : "s", t->name,
-                                              is_one ? "was skipped," : "were skipped, the first",
-                                              t->misfits.first.message));
+        report_losses(q, t);
     }
 }
 
@@ -357,10 +377,8 @@ static enum once_decoded decode_record(struct scan *s, const struct sql_record *
     enum once_decoded decoded = once_decode(s->decoder, s->source, record, &s->step.values, row_of(s), &e);
     if (decoded == ONCE_FAILED)
         once_database_fail(&s->step.query->database, &e);
-    if (decoded == ONCE_MISFIT && !*is_counted) {
-        once_count_misfit(&s->topic->misfits, &e);
-        *is_counted = true;
-    }
+    if (!*is_counted)
+        *is_counted = once_count_loss(&s->topic->losses, decoded, s->decoder, record, &e);
     return decoded;
 }
 

@@ -28,6 +28,12 @@ struct once_misfits {
     struct sql_error first;
 };
 
+/* What the rows of a topic lack. */
+struct once_losses {
+    struct once_misfits skipped;    /* records that don't fit */
+    struct once_misfits incomplete; /* records with a field that no column has */
+};
+
 struct once_query {
     struct sql_context context; /* first, for its callback */
     const struct sql_once *o;

@@ -53,3 +53,18 @@ enum once_decoded once_decode(struct sql_decoder *d, const struct sql_source *so
              arena_str(a, SLICE(e->message)));
     return ONCE_MISFIT;
 }
+
+bool once_count_loss(struct once_losses *losses, enum once_decoded decoded, const struct sql_decoder *d,
+                     const struct sql_record *record, const struct sql_error *why)
+{
+    if (decoded == ONCE_MISFIT)
+        once_count_misfit(&losses->skipped, why);
+    if (decoded != ONCE_ROW)
+        return decoded == ONCE_MISFIT;
+    const struct sql_unknown_field unknown = sql_decoder_unknown_field(d);
+
+    if (unknown.place && losses->incomplete.count++ == 0)
+        sql_fail(&losses->incomplete.first, "offset %lld of partition %d: the field %s in %s",
+                 (long long)record->offset, record->partition, unknown.name, unknown.place);
+    return unknown.place;
+}

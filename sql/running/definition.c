@@ -1,9 +1,10 @@
 /* The stored form is JSON (version 1). Sources are as in formats/source.h, and types as sql_type_text() prints them.
  *
  *   {"version":1, "id":…, "stateTopic":…, "text":…, "creator":…, "creatorHost":…, "types":{name:type}, "inputs":[source], "sink":source,
- *    "settings":{name:value}, "starts":[[input, partition, offset]], "acceptedGap":…}
+ *    "settings":{name:value}, "starts":[[input, partition, offset]], "acceptedGap":…, "wideTypes":true}
  *
- * "acceptedGap" may be missing. weir 0.3.0 ignores it, and so stops at that gap. */
+ * "acceptedGap" may be missing. weir 0.3.0 ignores it, and so stops at that gap.
+ * A query that 0.3.0 has created lacks "wideTypes". 0.3.0 ignores that member: it computes in narrow types, which fit the wide columns. */
 #include "sql/running/definition.h"
 #include "base/text/text.h"
 #include "metadata/topic_name.h"
@@ -42,6 +43,7 @@ const struct sql_plan *sql_definition_plan(const struct sql_definition *d, struc
     if (statement && statement->query && statement->query->from.n == d->inputs.n) {
         struct own_sources own = {{.resolve = resolve_own}, d, &statement->query->from};
 
+        context->has_narrow_types = d->has_narrow_types;
         plan = sql_plan_query(context, statement->query, &own.resolver, SQL_FOR_TOPIC, e);
     } else if (statement) {
         sql_fail(e, "the stored statement is no query of its sources");
@@ -174,6 +176,7 @@ struct sql_definition *sql_definition_copy(struct arena *a, const struct sql_def
     copy->creator = copy_text(a, d->creator);
     copy->creator_host = copy_text(a, d->creator_host);
     copy->accepted_gap = copy_text(a, d->accepted_gap);
+    copy->has_narrow_types = d->has_narrow_types;
     copy->sink = sql_source_copy(a, d->sink);
     for (int i = 0; i < d->types.n; i++)
         *vector_add(a, &copy->types) = (struct sql_field){.name = copy_text(a, d->types.v[i].name),
@@ -224,6 +227,8 @@ void sql_definition_save(struct json *j, const char *name, const struct sql_defi
     json_close(j, ']');
     if (d->accepted_gap)
         json_str(j, "acceptedGap", d->accepted_gap);
+    if (!d->has_narrow_types)
+        json_bool(j, "wideTypes", true);
     json_close(j, '}');
     arena_drop(&a);
 }
@@ -287,6 +292,7 @@ struct sql_definition *sql_definition_load(struct arena *a, const struct doc *sa
     d->creator = copy_text(a, doc_str(doc_get(saved, "creator")));
     d->creator_host = copy_text(a, doc_str(doc_get(saved, "creatorHost")));
     d->accepted_gap = copy_text(a, doc_str(doc_get(saved, "acceptedGap")));
+    d->has_narrow_types = !doc_is(doc_get(saved, "wideTypes"), DOC_TRUE);
     /* The state's topic names a file, and is deleted with the query. */
     if (version > VERSION)
         sql_fail(e, "a newer version of weir has stored this query; use that version");

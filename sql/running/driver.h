@@ -11,7 +11,13 @@ enum sql_problem {
     SQL_PROBLEM_ENCODING,
     SQL_PROBLEM_TIME, /* a row is late, or a result's time was changed; it counts as neither skipped nor failed */
     SQL_PROBLEM_GAP, /* gap.h; only the processing log gets it */
+    SQL_PROBLEM_UNKNOWN_FIELD, /* the current record gives a row, but has a field that no column has; the reason is its place */
 };
+
+static inline bool sql_problem_is_warning(enum sql_problem problem)
+{
+    return problem >= SQL_PROBLEM_TIME;
+}
 
 struct sql_driver {
     /* The caller sets `output.change` and the next four fields, and zeroes the others. */

@@ -263,6 +263,7 @@ static bool decode_first(struct sql_merge *m, struct sql_error *e)
     if (sql_decode(p->input->decoder, out->record, &p->arena, p->row, &out->arrival.is_tombstone, &why)) {
         p->time_ms = p->row[p->input->source->columns.n + SQL_ROWTIME].integer;
         out->misfit = p->time_ms < 0 ? "its time is missing, or before 1970" : NULL;
+        out->unknown = sql_decoder_unknown_field(p->input->decoder);
     } else if (!sql_is_misfit(&why)) {
         *e = why;
         return false;
@@ -381,6 +382,7 @@ struct sql_merge *sql_merge_open(struct sql_cluster *c, const struct sql_plan *p
             (struct input){.index = i,
                            .source = planned->source,
                            .decoder = sql_decoder_new(m->heap, c, planned->source, planned->is_used)};
+        (void)sql_decoder_watch(m->inputs[i].decoder, planned->demands);
         for (int k = 0; k < starts[i].n; k++)
             add_partition(m, &m->inputs[i], starts[i].v[k]);
     }

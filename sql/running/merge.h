@@ -34,7 +34,8 @@ struct sql_merged {
     struct sql_arrival arrival;
     const char *topic;
     const struct sql_record *record;
-    const char *misfit; /* why the record gives no row; NULL: it gives one */
+    const char *misfit;               /* why the record gives no row; NULL: it gives one */
+    struct sql_unknown_field unknown; /* one that the row lacks */
 };
 /* Returns RECORD, which is valid until the next call; WAIT while a partition is awaited; CAUGHT_UP at the ends that were last looked up; or
  * FAILED. It may be called again after a retriable error. */

@@ -59,7 +59,7 @@ void sql_processing_log_add(struct sql_processing_log *log, enum sql_problem pro
     }
     if (log->n_in_period < SQL_LOG_LINES_MAX) {
         log->n_in_period++;
-        if (problem == SQL_PROBLEM_TIME || problem == SQL_PROBLEM_GAP)
+        if (sql_problem_is_warning(problem))
             add_line(log, "WARN", SQL_PROBLEM_EXPRESSION, cause, reason);
         else
             add_line(log, "ERROR", problem, cause, reason);

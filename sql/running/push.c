@@ -18,7 +18,7 @@ struct push {
     bool is_live; /* it has caught up once */
     int64_t flush_due_ms, notice_due_ms;
     struct sql_counts noticed;
-    struct sql_error first_misfit, first_failure; /* since the last notices */
+    struct sql_error first_misfit, first_failure, first_incomplete; /* since the last notices */
 };
 
 static bool has_reached_limit(const struct push *p)
@@ -42,10 +42,15 @@ static bool on_change(struct sql_flow_output *o, const struct sql_change *change
 static void on_problem(struct sql_driver *d, enum sql_problem problem, const char *reason)
 {
     struct push *p = (struct push *)d;
-    struct sql_error *first = problem == SQL_PROBLEM_EXPRESSION ? &p->first_failure : &p->first_misfit;
+    struct sql_error *first = problem == SQL_PROBLEM_EXPRESSION      ? &p->first_failure
+                              : problem == SQL_PROBLEM_UNKNOWN_FIELD ? &p->first_incomplete
+                                                                     : &p->first_misfit;
 
     if (problem == SQL_PROBLEM_TIME || first->message[0])
         return;
+    if (problem == SQL_PROBLEM_UNKNOWN_FIELD)
+        reason = arena_printf(&p->context.scratch, "the field %s in %s; " SQL_UNKNOWN_FIELD_ADVICE,
+                              d->current->unknown.name, reason);
     if (d->current)
         sql_fail(first, "the first at offset %" PRId64 " of %s-%d: %s", d->current->record->offset,
                  d->current->topic, d->current->record->partition, reason);
@@ -64,16 +69,17 @@ static void give_notices(struct push *p)
 {
     const struct sql_counts *now = &p->driver.counts;
     const int64_t skipped = now->skipped - p->noticed.skipped, failed = now->failed - p->noticed.failed,
-                  late = now->late - p->noticed.late;
+                  late = now->late - p->noticed.late, incomplete = now->incomplete - p->noticed.incomplete;
 
     give_count(p, skipped, "record", "didn't fit", p->first_misfit.message);
+    give_count(p, incomplete, "record", "had fields that the result lacks", p->first_incomplete.message);
     give_count(p, failed, "expression", "failed", p->first_failure.message);
     give_count(p, late, "late record", "didn't count in windows that had closed",
                "a longer GRACE PERIOD keeps them open");
-    if (skipped + failed + late > 0)
+    if (skipped + failed + late + incomplete > 0)
         p->notice_due_ms = sql_cluster_monotonic_ms(p->cluster) + NOTICE_MS;
     p->noticed = *now;
-    p->first_misfit.message[0] = p->first_failure.message[0] = '\0';
+    p->first_misfit.message[0] = p->first_failure.message[0] = p->first_incomplete.message[0] = '\0';
 }
 
 /* ---- running ---- */

@@ -5,7 +5,7 @@
  *   #layout       the plan's state_layout. While the flow has unfinished work, a line follows with the version of its format. So a weir
  *                 that would overlook that work, such as 0.3.0, refuses the state
  *   #partitions   how many the topic of the results had at first. A table keeps to these, so that no key moves
- *   #counts       struct sql_counts, in decimal, with blanks between the numbers
+ *   #counts       struct sql_counts, in decimal, with blanks between the numbers. 0.3.0 writes and reads only the first five
  *
  * Each record counts exactly once because one transaction has its results, its changes of the state, and its position. So before each
  * commit of a running query, assert_may_commit() checks these invariants:
@@ -35,6 +35,7 @@
 
 enum {
     WAIT_MS = 10,
+    UNKNOWN_FIELD_MS = 60000,
     BUSY_COMMIT_MS = 1000,
     OWNER_CHECK_MS = 1000,
     QUIET_HOLD_MS = 3000,
@@ -58,7 +59,7 @@ struct run {
     struct sql_processing_log log;
     struct sql_positions *saved; /* for each input */
     struct uuid *topic_ids;      /* likewise, from before the first read */
-    int64_t commit_due_ms, owner_due_ms, lag_notice_due_ms, problem_notice_due_ms;
+    int64_t commit_due_ms, owner_due_ms, lag_notice_due_ms, problem_notice_due_ms, unknown_field_due_ms;
     int64_t watched_ms; /* when check_inputs_after_pause() last ran */
     int64_t stepped_ms; /* when it last read, or started */
 };
@@ -165,13 +166,22 @@ static void on_problem(struct sql_driver *d, enum sql_problem problem, const cha
 {
     struct run *run = (struct run *)d;
 
+    if (problem == SQL_PROBLEM_UNKNOWN_FIELD) {
+        /* After a change of a producer, each record may be like this. The lines must leave room for those about errors. */
+        if (run->context.now_ms < run->unknown_field_due_ms)
+            return;
+        run->unknown_field_due_ms = run->context.now_ms + UNKNOWN_FIELD_MS;
+        reason = arena_printf(&run->context.scratch,
+                              "the result lacks a field that a record has in %s; " SQL_UNKNOWN_FIELD_ADVICE,
+                              reason);
+    }
     sql_processing_log_add(&run->log, problem, d->current, reason);
     if (run->context.now_ms < run->problem_notice_due_ms)
         return;
     run->problem_notice_due_ms = run->context.now_ms + NOTICE_MS;
     give_notice(run, arena_printf(&run->context.scratch, "%s%s; the topic %s lists such errors",
                                   problem == SQL_PROBLEM_EXPRESSION ? "a record was processed with an error: "
-                                  : problem == SQL_PROBLEM_TIME     ? ""
+                                  : sql_problem_is_warning(problem) ? ""
                                                                     : "a record was skipped: ",
                                   reason, run->log.topic));
 }
@@ -337,8 +347,8 @@ static bool load_counts(struct sql_task *t, struct sql_error *e)
 
     return sql_store_get(&t->store, &t->scratch, COUNTS_KEY, &text, e) &&
            (!text ||
-            sscanf(text, "%" SCNd64 " %" SCNd64 " %" SCNd64 " %" SCNd64 " %" SCNd64, &c->read, &c->written,
-                   &c->skipped, &c->failed, &c->late) == 5 ||
+            sscanf(text, "%" SCNd64 " %" SCNd64 " %" SCNd64 " %" SCNd64 " %" SCNd64 " %" SCNd64, &c->read,
+                   &c->written, &c->skipped, &c->failed, &c->late, &c->incomplete) >= 5 ||
             sql_store_fail_for_good(&t->store, e, "the state has invalid counts"));
 }
 
@@ -654,8 +664,9 @@ static bool commit(struct sql_task *t, struct sql_error *e)
         if (!confirm_topic_ids(t, e) || !sql_processing_log_send(&run->log, t->store.writer, e) ||
             !sql_store_put(&t->store, COUNTS_KEY,
                            arena_printf(&t->scratch,
-                                        "%" PRId64 " %" PRId64 " %" PRId64 " %" PRId64 " %" PRId64, c->read,
-                                        c->written, c->skipped, c->failed, c->late),
+                                        "%" PRId64 " %" PRId64 " %" PRId64 " %" PRId64 " %" PRId64
+                                        " %" PRId64,
+                                        c->read, c->written, c->skipped, c->failed, c->late, c->incomplete),
                            e) ||
             !commit_transaction(t, e))
             return false;

@@ -118,6 +118,7 @@ static void write_query_state(const struct sql_entity *x, const struct sql_store
     json_int(j, "recordsWritten", report->counts.written);
     json_int(j, "recordsSkipped", report->counts.skipped);
     json_int(j, "recordsLate", report->counts.late);
+    json_int(j, "recordsIncomplete", report->counts.incomplete);
     json_int(j, "expressionErrors", report->counts.failed);
     json_str(j, "acceptedGaps", report->accepted_gaps);
 }

@@ -16,6 +16,8 @@ static const struct metric {
       {"records_written_total", "counter", "Results that it has written.", IN_REPORT(counts.written)},
       {"records_skipped_total", "counter", "Records and results that didn't fit.", IN_REPORT(counts.skipped)},
       {"records_late_total", "counter", "Records that came too late.", IN_REPORT(counts.late)},
+      {"records_incomplete_total", "counter", "Records with fields that the results lack.",
+       IN_REPORT(counts.incomplete)},
       {"expression_errors_total", "counter", "Expressions that have failed.", IN_REPORT(counts.failed)},
 };
 

@@ -115,7 +115,7 @@ static bool present_queries(struct sql_run *r)
     if (!is_known)
         sql_notice(r, "the states of the queries are unknown: %s", r->e->message);
     begin(r, "query state sink server #lag error",
-          " sources #read #written #skipped #failed #late creator statement gaps");
+          " sources #read #written #skipped #failed #late #incomplete creator statement gaps");
     for (int i = 0; i < queries->n; i++) {
         const struct sql_definition *d = queries->v[i].definition;
         const struct sql_report *report = sql_status_find(&reports, d->state_topic);
@@ -129,7 +129,7 @@ static bool present_queries(struct sql_run *r)
                           : NULL),
             text(d->sink->name), text(report->server), count(report->lag), text(report->error), text(inputs),
             count(n->read), count(n->written), count(n->skipped), count(n->failed), count(n->late),
-            text(d->creator), text(d->text), text(report->accepted_gaps));
+            count(n->incomplete), text(d->creator), text(d->text), text(report->accepted_gaps));
     }
     return end(r);
 }

@@ -188,6 +188,8 @@ static bool plan_definition(struct sql_run *r, const struct sql_source *target, 
 
     r->resolved.n = 0;
     sql_open_context(r, &context);
+    d->has_narrow_types |= r->first_run && r->first_run->has_narrow_types;
+    context.has_narrow_types = d->has_narrow_types;
 
     const struct sql_plan *plan =
         sql_plan_query(&context, r->statement->query, &r->resolver, SQL_FOR_TOPIC, r->e);

@@ -306,7 +306,8 @@ bool sql_run_alter(struct sql_run *r)
     }
     sql_add_edit(r, (struct sql_edit){SQL_EDIT_SOURCE, source->name, .source = source, .text = text,
                                       .creator = old->creator});
-    return sql_check_share(r, 0) && sql_source_check(r->arena, source, r->e) && register_schemas(r, source) &&
+    return sql_check_share(r, 0) && sql_source_check(r->arena, source, r->e) &&
+           sql_source_choose_readers(r->cluster, r->arena, source, r->e) && register_schemas(r, source) &&
            sql_commit(
                r, arena_printf(r->arena, "%s %s altered", s->is_table ? "Table" : "Stream", source->name));
 }

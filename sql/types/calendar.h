@@ -6,6 +6,12 @@
 
 #define SQL_DAY_MS INT64_C(86400000)
 
+/* The millisecond in which a time in finer units lies. With 0 units, the time is in milliseconds already. */
+static inline int64_t sql_time_in_ms(int64_t time, int32_t units_per_ms)
+{
+    return units_per_ms > 1 ? time / units_per_ms - (time % units_per_ms < 0) : time;
+}
+
 int64_t sql_timestamp_days(int64_t ms); /* its DATE, also before 1970 */
 int64_t sql_timestamp_time(int64_t ms); /* its TIME */
 

@@ -167,6 +167,8 @@ bool sql_value_cast(struct arena *a, const struct sql_value *value, const struct
         fits = cast_string(a, slice_trim(value->bytes), to, &result);
     else if (to->kind == SQL_STRING)
         fits = cast_to_string(a, value, from, &result.bytes);
+    else if (from->units_per_ms && to->kind == SQL_TIMESTAMP)
+        result.integer = sql_time_in_ms(value->integer, from->units_per_ms);
     else
         fits = cast_number_or_time(*value, to, &result);
     if (!fits || ((result.kind == SQL_INTEGER || result.kind == SQL_DATE) &&

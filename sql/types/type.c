@@ -41,6 +41,11 @@ static const struct sql_type *new_type(struct arena *a, struct sql_type type)
     return memcpy(arena_alloc(a, sizeof(type)), &type, sizeof(type));
 }
 
+const struct sql_type *sql_type_bigint_of_times(struct arena *a, int32_t units_per_ms)
+{
+    return new_type(a, (struct sql_type){.kind = SQL_BIGINT, .units_per_ms = units_per_ms});
+}
+
 const struct sql_type *sql_type_decimal(struct arena *a, int precision, int scale)
 {
     return new_type(a, (struct sql_type){.kind = SQL_DECIMAL, .precision = precision, .scale = scale});
@@ -208,6 +213,8 @@ static const struct sql_type *common_struct(struct arena *a, const struct sql_ty
 
 const struct sql_type *sql_type_common(struct arena *a, const struct sql_type *x, const struct sql_type *y)
 {
+    if (x->kind == SQL_BIGINT && y->kind == SQL_BIGINT && x->units_per_ms != y->units_per_ms)
+        return sql_type_of(SQL_BIGINT);
     if (y->kind == SQL_NULL || sql_type_equal(x, y) || (x->kind == SQL_TIMESTAMP && y->kind == SQL_DATE))
         return x;
     if (x->kind == SQL_NULL || (x->kind == SQL_DATE && y->kind == SQL_TIMESTAMP))

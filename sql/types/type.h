@@ -38,8 +38,11 @@ struct sql_fields {
 
 struct sql_type {
     enum sql_kind kind;
-    bool holds_times;     /* STRING: a sample has shown ISO timestamps. It still equals any other STRING */
-    int precision, scale; /* DECIMAL */
+    bool holds_times; /* STRING: a sample has shown ISO timestamps. It still equals any other STRING */
+    /* BIGINT: a schema says that it counts micro- or nanoseconds since 1970; else 0. It still equals any other BIGINT, but it becomes the
+     * right TIMESTAMP. Arithmetic gives a plain number. */
+    int32_t units_per_ms;
+    int precision, scale;           /* DECIMAL */
     const struct sql_type *key;     /* MAP */
     const struct sql_type *element; /* ARRAY, and the values of a MAP */
     struct sql_fields fields;       /* STRUCT */
@@ -47,6 +50,7 @@ struct sql_type {
 
 const struct sql_type *sql_type_of(enum sql_kind kind); /* for a kind without parameters */
 const struct sql_type *sql_type_string_of_times(void);
+const struct sql_type *sql_type_bigint_of_times(struct arena *a, int32_t units_per_ms);
 const struct sql_type *sql_type_decimal(struct arena *a, int precision, int scale);
 const struct sql_type *sql_type_array(struct arena *a, const struct sql_type *element);
 const struct sql_type *sql_type_map(struct arena *a, const struct sql_type *key,

@@ -161,10 +161,12 @@ struct sql_reports sql_queries_survey(struct tool *t, struct view *v)
 
 static const char *describe_query(struct arena *a, const struct sql_report *q)
 {
-    return arena_printf(a, "SQL query %s: %s%s%s; lag %s; %lld skipped, %lld failed, %lld late", q->id,
-                        sql_query_state_name(q->state), q->server ? " on " : "", q->server ?: "",
-                        q->lag < 0 ? "unknown" : arena_printf(a, "%lld", (long long)q->lag),
-                        (long long)q->counts.skipped, (long long)q->counts.failed, (long long)q->counts.late);
+    return arena_printf(
+        a, "SQL query %s: %s%s%s; lag %s; %lld skipped, %lld failed, %lld late%s", q->id,
+        sql_query_state_name(q->state), q->server ? " on " : "", q->server ?: "",
+        q->lag < 0 ? "unknown" : arena_printf(a, "%lld", (long long)q->lag), (long long)q->counts.skipped,
+        (long long)q->counts.failed, (long long)q->counts.late,
+        q->counts.incomplete ? arena_printf(a, ", %lld incomplete", (long long)q->counts.incomplete) : "");
 }
 
 void sql_queries_print(struct tool *t, const struct sql_reports *reports)
@@ -187,9 +189,11 @@ void sql_queries_print(struct tool *t, const struct sql_reports *reports)
         row_int(r, "skipped", q->counts.skipped);
         row_int(r, "failed", q->counts.failed);
         row_int(r, "late", q->counts.late);
+        row_int(r, "incomplete", q->counts.incomplete);
         row_str(r, "lastError", q->error);
         row_end(r);
-        if (i >= QUERIES_SHOWN && !q->counts.skipped && !q->counts.failed && !q->counts.late)
+        if (i >= QUERIES_SHOWN && !q->counts.skipped && !q->counts.failed && !q->counts.late &&
+            !q->counts.incomplete)
             has_hidden_one = true;
         else
             screen_print_labeled(t, "", 0, describe_query(session_arena(t), q));

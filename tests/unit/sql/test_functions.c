@@ -374,12 +374,14 @@ TEST(sql_functions, clock_stands_still_once)
     CHECK(!sql_expression_constant(sql_compile(&scope, parse("RANDOM()"), &error)));
 }
 
-/* In a one-time query, sums and rounded decimals get wider types than their arguments. */
-TEST(sql_functions, one_time_results_have_room)
+/* Sums and rounded decimals get wider types than their arguments, except in a persistent query of 0.3.0. */
+TEST(sql_functions, results_have_room)
 {
     set_up();
+    context.has_narrow_types = true;
+    CHECK_EQ(sql_compile_call(&scope, parse("SUM(1)"), &error)->call.type->kind, SQL_INTEGER);
     CHECK_STR(outcome_of("CEIL(9.5)"), "fails");
-    context.runs_once = true;
+    context.has_narrow_types = false;
     CHECK_STR(outcome_of("CEIL(9.5)"), "10.0");
     CHECK_EQ(sql_compile_call(&scope, parse("SUM(1)"), &error)->call.type->kind, SQL_BIGINT);
 }
@@ -444,10 +446,11 @@ static const struct {
 } aggregates[] = {
     {"COUNT(*)", "1, NULL", "2"},
     {"COUNT(x)", "1, NULL", "1"},
-    {"SUM(x)", "2147483647, 1", "fails"},
+    {"SUM(x)", "2147483647, 1", "2147483648"},
+    {"SUM(x)", "9223372036854775807, 1", "fails"},
     {"SUM(x)", "9223372036854775807, 9, -10", "9223372036854775806"},
     {"SUM(x)", "1.25, NULL, -3.5", "-2.25"},
-    {"SUM(x)", "9.9, 0.1", "fails"},
+    {"SUM(x)", "9.9, 0.1", "10.0"},
     {"SUM_LIST(x)", "ARRAY[5e-1, NULL], ARRAY[1e0]", "1.5"},
     {"AVG(x)", "0.1, 0.2", "0.15"},
     {"MIN(x)", "'b', NULL, 'ab', 'abc'", "ab"},

@@ -1091,21 +1091,21 @@ TEST(sql_persistent, stored_records_keep_their_format)
     CHECK_STR(
         run(w, "SELECT rowkey_text, rowvalue_text FROM latest('_weir-sql-A') WHERE rowkey_text != "
                "'#owner' ORDER BY 1"),
-        "#checkpoint|2 56be6098db194525; #counts|1 1 0 0 0; #first|{\"version\":1,\"id\":\"CSA"
+        "#checkpoint|2 56be6098db194525; #counts|1 1 0 0 0 0; #first|{\"version\":1,\"id\":\"CSA"
         "S_A_1\",\"stateTopic\":\"_weir-sql-A\",\"text\":\"CREATE STREAM a AS SELECT id FROM s\",\""
         "creator\":null,\"creatorHost\":null,\"types\":{},\"inputs\":[{\"version\":1,\"name\":\"S\",\"t"
         "opic\":\"orders\",\"key\":{\"format\":\"KAFKA\",\"unwrapped\":true},\"value\":{\"format\":\"JSON"
         "\"},\"columns\":[{\"name\":\"ID\",\"type\":\"INTEGER\"}]}],\"sink\":{\"version\":1,\"name\":\"A\",\""
         "topic\":\"A\",\"derived\":true,\"key\":{\"format\":\"KAFKA\",\"unwrapped\":true},\"value\":{\"fo"
         "rmat\":\"JSON\"},\"columns\":[{\"name\":\"ID\",\"type\":\"INTEGER\"}]},\"settings\":{\"auto.offs"
-        "et.reset\":\"earliest\"},\"starts\":[]}; #layout|version 1\nread topic orders as a str"
+        "et.reset\":\"earliest\"},\"starts\":[],\"wideTypes\":true}; #layout|version 1\nread topic orders as a str"
         "eam\n; #partitions|2; #position 0 0|1 0 4b8e6d8dff509ef4; #position 0 1|0 -1 0; #topic "
         "0|AQAAAAAAAAAAAAAAAAAAAA");
     CHECK_STR(
         run(w, "SELECT rowkey_text, regexp_replace(rowvalue_text, '[0-9]{13}', '1') FROM "
                "latest('_weir-sql-default_-status')"),
         "_weir-sql-A|{\"version\":1,\"id\":\"CSAS_A_1\",\"server\":null,\"headless\":true,\"state\":\""
-        "RUNNING\",\"time\":1,\"lag\":0,\"read\":1,\"written\":1,\"skipped\":0,\"failed\":0,\"late\":0,\""
+        "RUNNING\",\"time\":1,\"lag\":0,\"read\":1,\"written\":1,\"skipped\":0,\"failed\":0,\"late\":0,\"incomplete\":0,\""
         "error\":null,\"errorTime\":0,\"inputs\":[{\"topic\":\"orders\",\"position\":1}]}");
     world_drop(w);
 }

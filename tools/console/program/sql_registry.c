@@ -27,6 +27,8 @@ struct cached_schema {
 
 struct sql_schema_cache {
     struct arena arena;
+    struct arena
+        previous; /* from before the cache was last emptied; a caller may still hold one of its schemas */
     struct map by_id;
     int64_t paused_until_ms; /* until then, the last failure stands for all new ids */
     struct sql_error failure;
@@ -54,6 +56,7 @@ void sql_cluster_drop_schemas(struct sql_cluster *c)
         return;
     map_drop(&c->schemas->by_id);
     arena_drop(&c->schemas->arena);
+    arena_drop(&c->schemas->previous);
     heap_free(c->console->heap, c->schemas);
     c->schemas = NULL;
 }
@@ -62,11 +65,16 @@ static bool begin_turn(struct sql_cluster *c, struct turn *t, struct sql_error *
 {
     struct heap *heap = c->console->heap;
 
-    if (c->schemas && c->schemas->arena.used > CACHE_BYTES)
-        sql_cluster_drop_schemas(c);
+    if (c->schemas && c->schemas->arena.used > CACHE_BYTES) {
+        map_drop(&c->schemas->by_id);
+        map_init(&c->schemas->by_id, heap, sql_cluster_random(c));
+        arena_reset(&c->schemas->previous);
+        arena_take(&c->schemas->previous, &c->schemas->arena);
+    }
     if (!c->schemas) {
         c->schemas = heap_alloc(heap, sizeof(*c->schemas));
         arena_init(&c->schemas->arena, heap, SIZE_MAX);
+        arena_init(&c->schemas->previous, heap, SIZE_MAX);
         map_init(&c->schemas->by_id, heap, sql_cluster_random(c));
     }
     *t = (struct turn){.arena = &c->schemas->arena,

@@ -4,7 +4,7 @@ import {
   Table, actionForm, button, div, el, failure, fill, link, openDialog, pending, section, table, tag, tiles, topicLink, warning,
 } from './dom.js';
 import {statementView, typedName} from './editor.js';
-import {compare, sqlName, whole} from './format.js';
+import {compare, sqlName, sqlText, whole} from './format.js';
 
 const LISTS = 'SHOW QUERIES EXTENDED; SHOW STREAMS EXTENDED; SHOW TABLES EXTENDED';
 const STATE_COLORS = {RUNNING: 'good', WAITING: 'warn', ERROR: 'bad'};
@@ -43,11 +43,22 @@ class SteadyTable {
 
 // ---- queries ----
 
+// The counts of rows that are missing from a query's results, or are there only in part.
+const PROBLEMS = {
+  skipped: "Records that didn't fit, and results that couldn't be written",
+  failed: 'Expressions and aggregates that failed, and gave NULL or dropped their row',
+  late: 'Rows that came after the grace period of their window',
+  incomplete: 'Records with fields that the results lack',
+};
+const problemsOf = q => Object.keys(PROBLEMS).filter(kind => q[kind] > 0);
+const problemTag = (q, kind) => el('span', {title: PROBLEMS[kind]}, tag('warn', `${whole(q[kind])} ${kind}`), ' ');
+
 function openQuery(q) {
-  const counts = {Read: q.read, Written: q.written, Skipped: q.skipped, Late: q.late, 'Failed expressions': q.failed};
+  const counts = {Read: q.read, Written: q.written, Skipped: q.skipped, Late: q.late, 'Failed expressions': q.failed, Incomplete: q.incomplete};
+  const log = `SELECT * FROM KSQL_PROCESSING_LOG WHERE query_id = ${sqlText(q.query)} LIMIT 100`;
   openDialog(q.query, q.error && warning(`Last error: ${q.error}`),
     tiles(Object.entries(counts).map(([name, count]) => [name, whole(count)])), statementView(q.statement),
-    q.skipped + q.failed > 0 && div('actions', link({sql: 'SELECT * FROM KSQL_PROCESSING_LOG LIMIT 100'}, 'Query the processing log')));
+    problemsOf(q).length > 0 && div('actions', link({sql: log}, 'Query the processing log')));
 }
 
 function queryControls(q, refresh) {
@@ -63,13 +74,13 @@ function queryControls(q, refresh) {
 const queryTable = refresh => new SteadyTable('query', [
   ['Query', '', q => [
     button(q.query, () => openQuery(q), 'opens'), el('small', {}, `${q.sources} → ${q.sink}`),
+    problemsOf(q).length > 0 && el('small', {className: 'counts'}, problemsOf(q).map(kind => problemTag(q, kind))),
     q.error && el('small', {className: 'error'}, `Last error: ${q.error}`),
   ]],
   ['State', 'left', q => tag(STATE_COLORS[q.state] ?? 'plain', q.state?.toLowerCase() ?? 'unknown')],
   ['Server', 'wide left', q => q.server ?? '–'],
   ['Lag', 'lag', q => whole(q.lag)],
   ['Written', 'wide', q => whole(q.written)],
-  ['Skipped', 'wide', q => q.skipped ? tag('warn', whole(q.skipped)) : whole(q.skipped)],
   ...server.readOnly ? [] : [['', '', q => queryControls(q, refresh)]],
 ]);
 

@@ -15,7 +15,8 @@ struct sql_evaluation {
     struct sql_context *context;
     struct sql_error *e;
     size_t work;
-    bool has_reported;
+    bool has_reported, has_compared_null;
+    enum sql_ksql_rule waived; /* standard SQL applies in its place */
 };
 
 typedef bool sql_evaluator(const struct sql_expression *x, struct sql_evaluation *run, struct sql_value *out);
@@ -26,6 +27,7 @@ struct sql_expression {
     int slot;
     bool is_constant;
     bool is_conversion; /* a cast that the user didn't write */
+    bool equates_times; /* an = or IN of a one-time query that has texts of times */
     const struct sql_type *type;
     const struct sql_expression **operands;
     struct sql_value *values; /* room for those of the operands, or of a lambda's parameters */

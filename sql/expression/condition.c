@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 enum { UNORDERED = 0, LESS = 1, EQUAL = 2, GREATER = 4 };
+enum { EQUATED_TIMES_MAX = 16 }; /* a longer list after IN is searched in its order as text */
 
 static bool give_boolean(struct sql_value *out, bool is_true)
 {
@@ -29,6 +30,53 @@ static int relate(const struct sql_value *x, const struct sql_value *y)
     const int order = sql_value_compare(x, y);
 
     return order < 0 ? LESS : order > 0 ? GREATER : EQUAL;
+}
+
+/* ---- where standard SQL differs ---- */
+
+/* `is_unknown`: standard SQL has NULL in place of FALSE. */
+static bool give_comparison(struct sql_evaluation *run, struct sql_value *out, bool is_true, bool is_unknown)
+{
+    if (is_true || !is_unknown)
+        return give_boolean(out, is_true);
+    run->has_compared_null = true;
+    return run->waived == SQL_KSQL_NULL_IS_FALSE ? sql_give(out, SQL_NULL_VALUE) : give_boolean(out, false);
+}
+
+static bool parse_time(const struct sql_value *v, int64_t *ms)
+{
+    return v->kind == SQL_STRING && sql_timestamp_parse(slice_trim(v->bytes), ms);
+}
+
+/* Relates the first operand to another one. */
+static int relate_operand(const struct sql_expression *x, struct sql_evaluation *run, int i)
+{
+    const int relation = relate(&x->values[0], &x->values[i]);
+    int64_t first, other;
+
+    if (!x->equates_times || relation == EQUAL || !parse_time(&x->values[0], &first) ||
+        !parse_time(&x->values[i], &other) || first != other)
+        return relation;
+    run->context->met_rules |= 1u << SQL_KSQL_TIME_IS_TEXT;
+    return run->waived == SQL_KSQL_TIME_IS_TEXT ? EQUAL : relation;
+}
+
+/* Whether a sample has shown times in one operand, and another is a literal time. */
+static bool has_texts_of_times(const struct sql_expression *x)
+{
+    bool has_sampled = false, has_constant = false;
+
+    for (int i = 0; i < x->n_operands; i++) {
+        const struct sql_expression *operand = x->operands[i];
+
+        if (operand->is_constant && operand->value->kind == SQL_STRING) {
+            if (!parse_time(operand->value, &(int64_t){0}))
+                return false;
+            has_constant = true;
+        }
+        has_sampled |= operand->type->holds_times;
+    }
+    return has_sampled && has_constant;
 }
 
 /* ---- the type in which operands are compared ---- */
@@ -68,21 +116,8 @@ static bool convert_times(struct sql_compiler *c, const struct sql_node *node, s
 /* Texts of times sort wrongly if their separators or offsets differ. A declared STRING is only text, as in ksqlDB. */
 static bool orders_texts_of_times(const struct sql_expression *x)
 {
-    bool has_sampled = false, has_constant = false;
-
-    if (x->kind != SQL_NODE_BETWEEN && (x->kind < SQL_NODE_LESS || x->kind > SQL_NODE_GREATER_EQUAL))
-        return false;
-    for (int i = 0; i < x->n_operands; i++) {
-        const struct sql_expression *operand = x->operands[i];
-
-        if (operand->is_constant && operand->value->kind == SQL_STRING) {
-            if (!sql_timestamp_parse(slice_trim(operand->value->bytes), &(int64_t){0}))
-                return false;
-            has_constant = true;
-        }
-        has_sampled |= operand->type->holds_times;
-    }
-    return has_sampled && has_constant;
+    return (x->kind == SQL_NODE_BETWEEN || (x->kind >= SQL_NODE_LESS && x->kind <= SQL_NODE_GREATER_EQUAL)) &&
+           has_texts_of_times(x);
 }
 
 /* As a DATE, the string would lose its time of day. */
@@ -105,6 +140,9 @@ static bool make_comparable(struct sql_compiler *c, const struct sql_node *node,
 {
     const struct sql_type *type = sql_type_of(orders_texts_of_times(x) ? SQL_TIMESTAMP : SQL_NULL), *wider;
 
+    x->equates_times =
+        (x->kind == SQL_NODE_EQUAL || x->kind == SQL_NODE_NOT_EQUAL || x->kind == SQL_NODE_IN) &&
+        x->context->runs_once && x->n_operands <= EQUATED_TIMES_MAX && has_texts_of_times(x);
     if (!convert_times(c, node, x))
         return false;
     for (int i = 0; i < x->n_operands; i++, type = wider) {
@@ -138,10 +176,15 @@ static bool evaluate_comparison(const struct sql_expression *x, struct sql_evalu
         return false;
     if (x->kind == SQL_NODE_DISTINCT)
         return give_boolean(out, sql_value_compare(&v[0], &v[1]) != 0);
-    if (x->kind == SQL_NODE_BETWEEN)
-        return give_boolean(out, (relate(&v[0], &v[1]) & (GREATER | EQUAL)) &&
-                                     (relate(&v[0], &v[2]) & (LESS | EQUAL)));
-    return give_boolean(out, relate(&v[0], &v[1]) & accepted[x->kind]);
+    const int relation = relate_operand(x, run, 1);
+    const bool has_null = v[0].kind == SQL_NULL || v[1].kind == SQL_NULL;
+
+    if (x->kind != SQL_NODE_BETWEEN)
+        return give_comparison(run, out, relation & accepted[x->kind], has_null);
+    const int upper = relate(&v[0], &v[2]);
+
+    return give_comparison(run, out, (relation & (GREATER | EQUAL)) && (upper & (LESS | EQUAL)),
+                           (has_null || v[2].kind == SQL_NULL) && relation != LESS && upper != GREATER);
 }
 
 bool sql_rule_comparison(struct sql_compiler *c, const struct sql_node *node, struct sql_expression *x)
@@ -170,19 +213,24 @@ static bool evaluate_in_sorted(const struct sql_expression *x, struct sql_evalua
     const struct sql_value *v = x->values;
 
     return sql_compute_operand(x, run, 0) &&
-           give_boolean(out, v->kind != SQL_NULL &&
-                                 bsearch(v, v + 1, (size_t)x->n_operands - 1, sizeof(*v), compare_values));
+           give_comparison(run, out,
+                           v->kind != SQL_NULL &&
+                               bsearch(v, v + 1, (size_t)x->n_operands - 1, sizeof(*v), compare_values),
+                           v[0].kind == SQL_NULL || v[1].kind == SQL_NULL); /* NULL sorts first */
 }
 
 static bool evaluate_in(const struct sql_expression *x, struct sql_evaluation *run, struct sql_value *out)
 {
+    bool has_null = false;
+
     for (int i = 0; i < x->n_operands; i++) {
         if (!sql_compute_operand(x, run, i))
             return false;
-        if (i > 0 && relate(&x->values[0], &x->values[i]) == EQUAL)
+        if (i > 0 && relate_operand(x, run, i) == EQUAL)
             return give_boolean(out, true);
+        has_null |= x->values[i].kind == SQL_NULL;
     }
-    return give_boolean(out, false);
+    return give_comparison(run, out, false, has_null);
 }
 
 bool sql_rule_in(struct sql_compiler *c, const struct sql_node *node, struct sql_expression *x)
@@ -190,7 +238,7 @@ bool sql_rule_in(struct sql_compiler *c, const struct sql_node *node, struct sql
     if (!make_comparable(c, node, x))
         return false;
     for (int i = 1; i < x->n_operands; i++) {
-        if (!x->operands[i]->is_constant)
+        if (!x->operands[i]->is_constant || x->equates_times)
             return set_boolean(x, evaluate_in);
         x->values[i] = *x->operands[i]->value;
     }
@@ -213,8 +261,11 @@ bool sql_rule_is_null(struct sql_compiler *c, const struct sql_node *node, struc
 
 static bool evaluate_not(const struct sql_expression *x, struct sql_evaluation *run, struct sql_value *out)
 {
-    return sql_compute(x->operands[0], run, out) &&
-           (out->kind == SQL_NULL || give_boolean(out, !out->integer));
+    if (!sql_compute(x->operands[0], run, out))
+        return false;
+    if (run->has_compared_null)
+        run->context->met_rules |= 1u << SQL_KSQL_NULL_IS_FALSE;
+    return out->kind == SQL_NULL || give_boolean(out, !out->integer);
 }
 
 /* It stops at the first operand that decides. */

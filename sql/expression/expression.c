@@ -47,6 +47,16 @@ bool sql_evaluate(const struct sql_expression *x, const struct sql_value *row, s
     return ok;
 }
 
+struct sql_value sql_evaluate_without(enum sql_ksql_rule rule, const struct sql_expression *x,
+                                      const struct sql_value *row)
+{
+    struct sql_error ignored;
+    struct sql_evaluation run = {row, x->context, &ignored, .has_reported = true, .waived = rule};
+    struct sql_value value;
+
+    return sql_compute(x, &run, &value) ? value : SQL_NULL_VALUE;
+}
+
 /* ---- expressions ---- */
 
 struct sql_expression *sql_expression_new(struct sql_context *c, enum sql_node_kind kind, struct slice place,
@@ -89,6 +99,11 @@ const struct sql_type *sql_expression_type(const struct sql_expression *x)
 const struct sql_value *sql_expression_constant(const struct sql_expression *x)
 {
     return x->is_constant ? x->value : NULL;
+}
+
+struct slice sql_expression_place(const struct sql_expression *x)
+{
+    return x->place;
 }
 
 int sql_expression_as_slot(const struct sql_expression *x)

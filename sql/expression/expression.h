@@ -65,6 +65,7 @@ const struct sql_compiled_call *sql_compile_call(struct sql_scope *scope, const 
 
 const struct sql_type *sql_expression_type(const struct sql_expression *x);
 const struct sql_value *sql_expression_constant(const struct sql_expression *x); /* NULL: it isn't constant */
+struct slice sql_expression_place(const struct sql_expression *x);
 int sql_expression_as_slot(const struct sql_expression *x); /* -1: it is more than a slot */
 void sql_expression_mark_slots(const struct sql_expression *x, bool *is_used); /* sets those that it reads */
 bool sql_expression_is_volatile(const struct sql_expression *x); /* the same row may give another value */
@@ -73,3 +74,6 @@ const struct sql_expression *sql_expression_operand(const struct sql_expression 
 
 bool sql_evaluate(const struct sql_expression *x, const struct sql_value *row, struct sql_value *out,
                   struct sql_error *e);
+/* The value that the expression would have if standard SQL applied in place of one rule. It reports nothing; a failure gives NULL. */
+struct sql_value sql_evaluate_without(enum sql_ksql_rule rule, const struct sql_expression *x,
+                                      const struct sql_value *row);

@@ -95,6 +95,7 @@ struct sql_builtin {
 /* The variants, besides kinds and roundings. */
 enum { SQL_SMALLEST = -1, SQL_LARGEST = 1 };
 enum { SQL_LEFT = 1, SQL_RIGHT = 2, SQL_KEEP = 4 };
+enum { SQL_CONTINUOUS, SQL_DISCRETE };
 enum { SQL_LOWER_CASE, SQL_UPPER_CASE, SQL_CAPITALIZED };
 enum {
     SQL_URL_SCHEME,
@@ -114,6 +115,7 @@ struct sql_bound {
         bool takes_null;
     } * parameters; /* one for each argument */
     int limit;      /* how many values an aggregate such as TOPK keeps. 0: one, and its result is no array */
+    int64_t fraction; /* of a percentile, in units of 10^-18 */
     /* The latest pattern or regular expression, and its text. */
     struct arena compiled;
     struct slice source;
@@ -140,16 +142,19 @@ bool sql_read_regex(struct sql_computation *c, struct slice text);   /* into `c-
 bool sql_read_pattern(struct sql_computation *c, struct slice text); /* likewise */
 const struct sql_time_zone *sql_read_zone(struct sql_computation *c, struct slice name);
 int64_t sql_read_interval(struct sql_computation *c, struct slice text);
+const struct sql_period *sql_read_period(struct sql_computation *c, struct slice name);
 
-sql_preparation sql_prepare_by_offset, sql_prepare_clock, sql_prepare_entries, sql_prepare_random,
-    sql_prepare_round, sql_prepare_sum, sql_prepare_top;
+sql_preparation sql_prepare_by_offset, sql_prepare_clock, sql_prepare_entries, sql_prepare_percentile,
+    sql_prepare_random, sql_prepare_round, sql_prepare_sum, sql_prepare_top;
 
 #define SCALAR(category, name, code, ...)    sql_scalar sql_scalar_##code;
 #define TABLE                                SCALAR
 #define AGGREGATE(category, name, code, ...) extern const struct sql_aggregator sql_aggregator_##code;
 #define EXTERNAL(...)
+#define PERCENTILE(...)
 #include "sql/functions/functions.def"
 #undef SCALAR
 #undef TABLE
 #undef AGGREGATE
 #undef EXTERNAL
+#undef PERCENTILE

@@ -20,6 +20,9 @@ enum { PATTERNS_MAX = 2000 }; /* each call keeps its own compiled one */
     ROW(TABLE, #category, #name, signature, text, .scalar = sql_scalar_##code)
 #define AGGREGATE(category, name, code, signature, text, ...)                                                \
     ROW(AGGREGATE, #category, #name, signature, text, .aggregator = &sql_aggregator_##code, __VA_ARGS__)
+#define PERCENTILE(category, name, how, signature, text)                                                     \
+    ROW(AGGREGATE, #category, #name, signature, text, .function.is_percentile = true,                        \
+        .prepare = sql_prepare_percentile, .variant = SQL_##how)
 #define EXTERNAL(category, name, kind, signature, text) ROW(kind, #category, #name, signature, text)
 
 static const struct sql_builtin builtins[] = {
@@ -108,6 +111,8 @@ static bool check_constant(const struct sql_call *call, int i, struct sql_error 
         sql_read_zone(&c, constant->bytes);
     else if (slice_is(name, "interval"))
         sql_read_interval(&c, constant->bytes);
+    else if (slice_is(name, "period"))
+        sql_read_period(&c, constant->bytes);
     if (c.failed)
         e->place = call->arguments[i].place;
     return !c.failed;
@@ -119,7 +124,7 @@ bool sql_call_bind(struct sql_call *call, struct sql_error *e)
     struct sql_context *context = call->context;
     struct sql_bound *bound;
 
-    if (!builtin->scalar && !builtin->aggregator)
+    if (!builtin->scalar && call->function->kind != SQL_FUNCTION_AGGREGATE)
         return sql_fail_at(e, call->place, "%s can't be used here", call->function->name);
     call->bound = bound = heap_alloc(context->heap, sizeof(*bound));
     *vector_add(context->heap, &context->cache->calls) = bound;

@@ -15,12 +15,14 @@ struct sql_context {
     /* Set it before compiling a persistent query that 0.3.0 has created. Its sums and rounded DECIMALs keep ksqlDB's types, which
      * its topic has, and which overflow easily. */
     bool has_narrow_types;
-    bool writes_topic; /* it is a persistent query, so consumers depend on its types */
+    bool writes_topic;                /* it is a persistent query, so consumers depend on its types */
     uint64_t seed;                    /* random */
     struct sql_function_cache *cache; /* compiled patterns and time zones */
     /* If it is set, a CAST, an argument or an item that fails inside an expression is reported here and gives NULL, as in ksqlDB. */
     void (*report)(struct sql_context *c, const struct sql_error *e);
-    void *reporter;                   /* for `report` */
+    void *reporter; /* for `report` */
+    unsigned
+        met_rules; /* evaluations set the bit of each enum sql_ksql_rule that may have changed their value */
     size_t folding_work, typing_work; /* spent on constants and on common types while compiling */
 };
 void sql_context_init(struct sql_context *c, struct arena *a, int64_t now_ms, uint64_t seed);
@@ -40,6 +42,7 @@ struct sql_function {
     const char *category, *usage, *description;
     /* Its first argument is a word such as DAYS, which it gets as a BIGINT of milliseconds. */
     bool takes_unit;
+    bool is_percentile; /* an aggregate that needs all its values in order, and so has no state */
 };
 const struct sql_function *sql_function_find(const char *name); /* in upper case; NULL: there is none */
 const struct sql_function *sql_function_at(int index);          /* NULL: past the last */
@@ -83,3 +86,11 @@ bool sql_aggregate_merge(const struct sql_call *call, struct bytes *state, struc
 /* The result lies in the context's scratch arena, and doesn't point into the state. */
 bool sql_aggregate_result(const struct sql_call *call, struct slice state, struct sql_value *out,
                           struct sql_error *e);
+
+/* A percentile of `count` values, which is at least 1. The caller sorts them, and fetches the one at `index`, counted from 0. If `weight`
+ * isn't 0, the values are DOUBLEs, and the result lies that part of the way to the next one. */
+struct sql_rank {
+    int64_t index;
+    double weight;
+};
+struct sql_rank sql_percentile_rank(const struct sql_call *call, int64_t count);

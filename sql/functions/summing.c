@@ -50,6 +50,11 @@ static void store(struct sql_computation *c, struct bytes *state, const void *fi
     copy_little_endian(state->p + 1, fields, size);
 }
 
+static struct sql_value by_rule(double real, enum sql_ksql_rule rule)
+{
+    return (struct sql_value){.kind = SQL_DOUBLE, .rule = rule, .real = real};
+}
+
 /* ---- COUNT: its only field is the count ---- */
 
 static uint64_t count_load(struct sql_computation *c, struct slice state)
@@ -194,7 +199,7 @@ static struct sql_value average_result(struct sql_computation *c, struct slice s
 
     load(c, state, &sum, sizeof(sum));
     if (sum.count == 0)
-        return SQL_DOUBLE_VALUE(0);
+        return by_rule(0, SQL_KSQL_EMPTY_IS_ZERO);
     if (type->kind == SQL_DOUBLE)
         return SQL_DOUBLE_VALUE(sum.real / (double)sum.count);
     return SQL_DOUBLE_VALUE((double)exact_total(sum) / ((double)sum.count * pow(10, type->scale)));
@@ -257,12 +262,16 @@ static struct sql_value variance_result(struct sql_computation *c, struct slice 
 {
     const struct moments m = moments_load(c, state);
 
-    return SQL_DOUBLE_VALUE(m.count < 2 || m.xx < 0 ? 0 : m.xx / (m.count - 1));
+    if (m.count < 2)
+        return by_rule(0, SQL_KSQL_EMPTY_IS_ZERO);
+    return by_rule(m.xx < 0 ? 0 : m.xx / (m.count - 1), SQL_KSQL_STDDEV_IS_VARIANCE);
 }
 
 static struct sql_value deviation_result(struct sql_computation *c, struct slice state)
 {
-    return SQL_DOUBLE_VALUE(sqrt(variance_result(c, state).real));
+    const struct sql_value variance = variance_result(c, state);
+
+    return variance.rule == SQL_KSQL_EMPTY_IS_ZERO ? variance : SQL_DOUBLE_VALUE(sqrt(variance.real));
 }
 
 static struct sql_value correlation_result(struct sql_computation *c, struct slice state)

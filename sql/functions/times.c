@@ -1,4 +1,5 @@
 /* The functions on dates and times. They compute in milliseconds; a DATE or an INTEGER stands for days. */
+#include "base/check.h"
 #include "base/text/duration.h"
 #include "sql/functions/builtin.h"
 #include "sql/types/calendar.h"
@@ -186,4 +187,66 @@ struct sql_value sql_scalar_convert_tz(struct sql_computation *c)
     const int to = sql_time_zone_offset(sql_read_zone(c, c->v[2].bytes), seconds).seconds;
 
     return give_time(c, (__int128)c->v->integer + (to - from) * 1000);
+}
+
+/* ---- DATE_TRUNC ---- */
+
+static const struct sql_period {
+    const char *names;
+    int64_t ms;      /* 0: it has `months` */
+    int64_t from_ms; /* when one of them begins */
+    int months;
+} periods[] = {
+    {"millisecond milliseconds", .ms = 1},
+    {"second seconds", .ms = 1000},
+    {"minute minutes", .ms = 60000},
+    {"hour hours", .ms = 3600000},
+    {"day days", .ms = SQL_DAY_MS},
+    {"week weeks", .ms = 7 * SQL_DAY_MS, .from_ms = 4 * SQL_DAY_MS}, /* 1970 began on a Thursday */
+    {"month months", .months = 1},
+    {"quarter quarters", .months = 3},
+    {"year years", .months = 12},
+    {0},
+};
+
+const struct sql_period *sql_read_period(struct sql_computation *c, struct slice name)
+{
+    for (const struct sql_period *p = periods; p->names; p++)
+        if (sql_word_index(name, p->names) >= 0)
+            return p;
+    sql_give_error(c, "the period must be 'year', 'quarter', 'month', 'week', 'day', 'hour', 'minute', "
+                      "'second' or 'millisecond'");
+    return NULL;
+}
+
+static __int128 start_of_period(const struct sql_period *p, __int128 ms)
+{
+    if (p->ms)
+        return round_down(ms - p->from_ms, p->ms) + p->from_ms;
+    struct date date = date_of_days((int64_t)(round_down(ms, SQL_DAY_MS) / SQL_DAY_MS));
+    int64_t days;
+
+    date.month -= (date.month - 1) % p->months;
+    date.day = 1;
+    const bool exists = date_to_days(date, &days);
+
+    ASSERT(exists); /* each month has a first day */
+    return (__int128)days * SQL_DAY_MS;
+}
+
+/* As in PostgreSQL, a period shorter than a day keeps the time's offset, so an hour that the clocks repeat stays two periods. */
+struct sql_value sql_scalar_date_trunc(struct sql_computation *c)
+{
+    const struct sql_period *period = sql_read_period(c, c->v[0].bytes);
+    const struct sql_time_zone *zone = c->n == 3 ? sql_read_zone(c, c->v[2].bytes) : NULL;
+    const __int128 ms = c->v[1].integer;
+
+    if (!period || c->failed)
+        return SQL_NULL_VALUE;
+    int offset = sql_time_zone_offset(zone, (int64_t)(round_down(ms, 1000) / 1000)).seconds;
+    const __int128 start = start_of_period(period, ms + offset * 1000);
+
+    if (period->months || period->ms >= SQL_DAY_MS)
+        offset = sql_time_zone_local_offset(zone, (int64_t)(start / 1000));
+    return give_time(c, start - offset * 1000);
 }

@@ -1,10 +1,8 @@
 /* Aggregates. The input is sorted by the keys, and for sessions by time. So only one group is in memory, and its rows keep their order. */
-#include "sql/once/step.h"
+#include "sql/once/aggregate.h"
 
 struct aggregate {
-    struct once_call call;
-    struct sql_value *arguments;
-    struct bytes state;
+    struct once_aggregate own;
     int slot;
 };
 
@@ -34,8 +32,8 @@ static bool is_first_occurrence(struct group *g, const struct aggregate *a)
     }
     q->packed.len = 0;
     bytes_add(&q->packed, &a->slot, sizeof(a->slot));
-    for (int i = 0; i < a->call.arguments.n && once_check_size(q, q->packed.len); i++)
-        sql_value_pack(&q->packed, &a->arguments[i]);
+    for (int i = 0; i < a->own.call.arguments.n && once_check_size(q, q->packed.len); i++)
+        sql_value_pack(&q->packed, &a->own.arguments[i]);
     once_bind(d, g->add_seen, 1, bytes_slice(&q->packed));
     once_fetch(d, g->add_seen);
     return !d->has_failed && sqlite3_changes(d->connection) > 0;
@@ -48,7 +46,7 @@ static void open_group(struct group *g, struct slice key, int64_t time)
     g->step.key.len = 0;
     bytes_add(&g->step.key, key.p, key.len);
     for (int i = 0; i < g->aggregates.n; i++)
-        g->aggregates.v[i].state.len = 0;
+        once_aggregate_clear(&g->aggregates.v[i].own);
     if (g->clear_seen)
         once_fetch(&g->step.query->database, g->clear_seen);
 }
@@ -56,7 +54,6 @@ static void open_group(struct group *g, struct slice key, int64_t time)
 static void add_row(struct group *g, int64_t time)
 {
     struct once_query *q = g->step.query;
-    struct sql_error e;
     size_t bytes = 0;
 
     g->last_time = time;
@@ -64,12 +61,11 @@ static void add_row(struct group *g, int64_t time)
     for (int i = 0; i < g->aggregates.n && !q->database.has_failed; i++) {
         struct aggregate *a = &g->aggregates.v[i];
 
-        for (int k = 0; k < a->call.arguments.n; k++)
-            once_evaluate(q, &a->call.arguments.v[k], &g->step.values, &a->arguments[k]);
-        if ((!a->call.is_distinct || is_first_occurrence(g, a)) &&
-            !sql_aggregate_add(a->call.bound, &a->state, a->arguments, g->sequence, &e))
-            once_fail(q, a->call.place, e.message);
-        bytes += a->state.capacity;
+        for (int k = 0; k < a->own.call.arguments.n; k++)
+            once_evaluate(q, &a->own.call.arguments.v[k], &g->step.values, &a->own.arguments[k]);
+        if (!a->own.call.is_distinct || is_first_occurrence(g, a))
+            once_aggregate_add(&a->own, g->sequence);
+        bytes += once_aggregate_size(&a->own);
         once_check_size(q, bytes);
         if (q->context.scratch.used > 0)
             arena_reset(&q->context.scratch);
@@ -81,14 +77,9 @@ static struct slice close_group(struct group *g)
 {
     struct once_step *s = &g->step;
     struct once_query *q = s->query;
-    struct sql_error e;
 
-    for (int i = 0; i < g->aggregates.n; i++) {
-        struct aggregate *a = &g->aggregates.v[i];
-
-        if (!sql_aggregate_result(a->call.bound, bytes_slice(&a->state), &q->row[a->slot], &e))
-            once_fail(q, a->call.place, e.message);
-    }
+    for (int i = 0; i < g->aggregates.n; i++)
+        q->row[g->aggregates.v[i].slot] = once_aggregate_result(&g->aggregates.v[i].own);
     arena_take(&s->values, &q->context.scratch);
     if (g->gap_ms > 0) {
         q->row[s->slots.v[g->keys.n]] = SQL_INTEGER_VALUE(SQL_BIGINT, g->first_time);
@@ -135,7 +126,7 @@ static void stop_group(struct once_step *s)
     struct group *g = (struct group *)s;
 
     for (int i = 0; i < g->aggregates.n; i++)
-        bytes_drop(&g->aggregates.v[i].state);
+        once_aggregate_drop(&g->aggregates.v[i].own);
 }
 
 struct once_step *once_group_new(struct once_step *input, const struct once_terms *keys, int64_t gap_ms,
@@ -179,10 +170,8 @@ int once_group_add(struct once_step *s, const struct once_call *call)
     struct once_query *q = s->query;
     struct aggregate *a = vector_add(q->arena, &((struct group *)s)->aggregates);
 
-    a->call = *call;
-    a->arguments = arena_alloc(q->arena, (size_t)call->arguments.n * sizeof(*a->arguments));
+    once_aggregate_init(&a->own, q, call);
     a->slot = once_slot_new(q, s, call->bound->type);
-    bytes_init(&a->state, q->o->heap);
     for (int i = 0; i < call->arguments.n; i++)
         once_add_term(s, &s->terms, &call->arguments.v[i]);
     return a->slot;

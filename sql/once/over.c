@@ -1,6 +1,6 @@
 /* Calls with OVER. The rows are stored in their order, so a row's id is its position. SQLite finds the ranks, and the positions at which
  * frames begin and end. Values and aggregates then come from the arguments that are stored at those positions. */
-#include "sql/once/step.h"
+#include "sql/once/aggregate.h"
 #include <stdlib.h>
 
 static const struct window_function {
@@ -34,8 +34,8 @@ struct over {
     int64_t count;
     sqlite3_stmt *insert, *clear, *rows, *find;
 
-    struct sql_value *arguments;
-    struct bytes state; /* the aggregate of the positions from `start` to before `end` */
+    struct once_aggregate
+        aggregate; /* of the positions from `start` to before `end`; a window function uses only its arguments */
     int64_t start, end;
 };
 
@@ -138,54 +138,46 @@ static bool load_arguments(struct over *o, int64_t position)
         return false;
     struct slice rest = once_column(o->find, 0);
     for (int i = 0; i < o->call.arguments.n; i++)
-        once_unpack(q, &o->step.values, &rest, once_term_type(&o->call.arguments.v[i]), &o->arguments[i]);
-    return once_check_size(q, o->state.len) && once_goes_on(q);
+        once_unpack(q, &o->step.values, &rest, once_term_type(&o->call.arguments.v[i]),
+                    &o->aggregate.arguments[i]);
+    return once_check_size(q, once_aggregate_size(&o->aggregate)) && once_goes_on(q);
 }
 
 /* Only exact numbers are retracted: the errors of doubles would add up. */
-static bool aggregate_frame(struct over *o, int64_t start, int64_t end, struct sql_value *out,
-                            struct sql_error *e)
+static struct sql_value aggregate_frame(struct over *o, int64_t start, int64_t end)
 {
     const struct sql_call *call = o->call.bound;
     bool retracts =
         call->can_retract && sql_kind_is_number(call->type->kind) && call->type->kind != SQL_DOUBLE;
 
     if (start < o->start || start >= o->end || end < o->end || (start > o->start && !retracts)) {
-        o->state.len = 0;
+        once_aggregate_clear(&o->aggregate);
         o->start = o->end = start;
     }
     for (; o->start < start && load_arguments(o, o->start); o->start++)
-        if (!sql_aggregate_retract(call, &o->state, o->arguments, e))
-            return false;
+        once_aggregate_retract(&o->aggregate);
     for (; o->end < end && load_arguments(o, o->end); o->end++)
-        if (!sql_aggregate_add(call, &o->state, o->arguments, o->end, e))
-            return false;
-    bool ok = sql_aggregate_result(call, bytes_slice(&o->state), out, e);
+        once_aggregate_add(&o->aggregate, o->end);
+    const struct sql_value result = once_aggregate_result(&o->aggregate);
     arena_take(&o->step.values, &call->context->scratch);
-    return ok;
+    return result;
 }
 
 static struct sql_value find_result(struct over *o)
 {
     int64_t number = sqlite3_column_int64(o->rows, COLUMN_RESULT);
-    struct sql_value result = SQL_NULL_VALUE;
-    struct sql_error e;
 
-    if (!o->function) {
-        if (!aggregate_frame(o, number + 1 - sqlite3_column_int64(o->rows, COLUMN_FRAME_SIZE), number + 1,
-                             &result, &e))
-            once_fail(o->step.query, o->call.place, e.message);
-        return result;
-    }
+    if (!o->function)
+        return aggregate_frame(o, number + 1 - sqlite3_column_int64(o->rows, COLUMN_FRAME_SIZE), number + 1);
     if (o->function->kind == SQL_BIGINT)
         return SQL_INTEGER_VALUE(SQL_BIGINT, number);
     if (o->function->kind == SQL_DOUBLE)
         return SQL_DOUBLE_VALUE(sqlite3_column_double(o->rows, COLUMN_RESULT));
     if (load_arguments(o, number))
-        return o->arguments[0];
+        return o->aggregate.arguments[0];
     if (o->call.arguments.n > DEFAULT_ARGUMENT && load_arguments(o, sqlite3_column_int64(o->rows, COLUMN_ID)))
-        return o->arguments[DEFAULT_ARGUMENT];
-    return result;
+        return o->aggregate.arguments[DEFAULT_ARGUMENT];
+    return SQL_NULL_VALUE;
 }
 
 static bool next_over(struct once_step *s)
@@ -204,7 +196,7 @@ static void stop_over(struct once_step *s)
 
     sqlite3_reset(o->rows);
     sqlite3_reset(o->find);
-    bytes_drop(&o->state);
+    once_aggregate_drop(&o->aggregate);
 }
 
 /* ---- planning ---- */
@@ -288,8 +280,7 @@ struct once_step *once_over_new(struct once_step *input, const struct sql_node *
     o->call = *call;
     o->frame = node->over->frame.kind == SQL_FRAME_DEFAULT ? (struct sql_frame){SQL_FRAME_RANGE, INT64_MIN, 0}
                                                            : node->over->frame;
-    o->arguments = arena_alloc(q->arena, (size_t)call->arguments.n * sizeof(*o->arguments));
-    bytes_init(&o->state, q->o->heap);
+    once_aggregate_init(&o->aggregate, q, call);
     if (!check_frame(o, order, e) || (!call->bound && !bind_function(o, node->name.text, e)))
         return NULL;
     if (partition->n + order->n > 0) {

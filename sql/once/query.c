@@ -1,5 +1,6 @@
 #include "sql/once/plan.h"
 #include "sql/once/scan.h"
+#include "sql/once/standard.h"
 #include "sql/types/result_size.h"
 
 static void count_failure(struct sql_context *c, const struct sql_error *e)
@@ -71,6 +72,7 @@ static bool gather_row(struct once_query *q, const struct once_relation *plan, s
 
     for (int i = 0; i < plan->columns.n; i++) {
         values[i] = q->row[plan->columns.v[i].slot];
+        once_check_value(q, &values[i]);
         if (!sql_row_size_add(&size, &values[i], plan->columns.v[i].field.type, &e))
             return once_database_fail(&q->database, &e);
     }
@@ -89,6 +91,7 @@ static void send_rows(struct once_query *q, const struct once_relation *plan, co
         output->row(output, &(struct sql_row){.values = values});
     output->end(output);
     report_failed_terms(q);
+    once_report_rules(q);
 }
 
 bool sql_once_run(const struct sql_once *o, const struct sql_select *select, struct sql_error *e)

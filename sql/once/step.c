@@ -1,4 +1,5 @@
 #include "sql/once/step.h"
+#include "sql/once/standard.h"
 #include <sys/param.h>
 
 enum {
@@ -230,14 +231,12 @@ bool once_check_size(struct once_query *q, size_t bytes)
            once_fail(q, SLICE_NULL, "a row of this query is too large; select fewer or smaller values");
 }
 
-bool once_evaluate(struct once_query *q, const struct once_term *term, struct arena *a, struct sql_value *out)
+/* Adds to *met the rules that the term has met, as in standard.h. */
+static bool evaluate(struct once_query *q, const struct once_term *term, struct arena *a,
+                     struct sql_value *out, unsigned *met)
 {
     struct sql_error e;
 
-    if (term->slot >= 0 && !term->cast) {
-        *out = q->row[term->slot];
-        return true;
-    }
     for (int i = 0; i < term->subqueries.n; i++)
         once_subquery_run(term->subqueries.v[i], a);
     *out = SQL_NULL_VALUE;
@@ -246,7 +245,9 @@ bool once_evaluate(struct once_query *q, const struct once_term *term, struct ar
 
     struct arena scratch = q->context.scratch;
     q->context.scratch = *a;
+    q->context.met_rules = once_rules_of_reads(q, term);
     bool ok = sql_evaluate(term->expression, q->row, out, &e);
+    *met |= q->context.met_rules;
     *a = q->context.scratch;
     q->context.scratch = scratch;
     if (ok &&
@@ -257,15 +258,39 @@ bool once_evaluate(struct once_query *q, const struct once_term *term, struct ar
     return false;
 }
 
+bool once_evaluate(struct once_query *q, const struct once_term *term, struct arena *a, struct sql_value *out)
+{
+    unsigned met = 0;
+
+    if (term->slot >= 0 && !term->cast) {
+        *out = q->row[term->slot];
+        if (q->standard.has_aggregates)
+            once_check_value(q, out);
+        return true;
+    }
+    const bool ok = evaluate(q, term, a, out, &met);
+
+    if (met & ~q->standard.differing)
+        once_check_term(q, term, met, out);
+    return ok;
+}
+
 bool once_terms_hold(struct once_step *s)
 {
+    const struct once_term *first = NULL;
     struct sql_value value;
+    bool holds = true;
+    unsigned met = 0;
+    int n = 0;
 
-    for (int i = 0; i < s->terms.n; i++)
-        if (!once_evaluate(s->query, &s->terms.v[i], &s->values, &value) || value.kind == SQL_NULL ||
-            !value.integer)
-            return false;
-    return true;
+    for (; holds && n < s->terms.n; n++) {
+        first = met ? first : &s->terms.v[n];
+        holds = evaluate(s->query, &s->terms.v[n], &s->values, &value, &met) && value.kind != SQL_NULL &&
+                value.integer;
+    }
+    if ((met & ~s->query->standard.differing) && !s->query->database.has_failed)
+        once_check_conditions(s, n, first, met, holds);
+    return holds;
 }
 
 int64_t once_row_time(const struct once_query *q, const struct once_slots *times)
@@ -304,6 +329,8 @@ struct slice once_pack_slots(struct once_query *q, const struct once_slots *slot
 {
     q->packed.len = 0;
     for (int i = 0; i < slots->n && !q->database.has_failed; i++) {
+        if (q->standard.has_aggregates)
+            once_check_value(q, &q->row[slots->v[i]]);
         sql_value_pack(&q->packed, &q->row[slots->v[i]]);
         once_check_size(q, q->packed.len);
     }

@@ -47,6 +47,11 @@ struct once_query {
     struct once_database database;
     struct bytes packed; /* the last result of once_pack_slots() */
     struct once_misfits failed_terms;
+    struct {
+        bool has_aggregates;
+        unsigned differing; /* the rules that have made a difference */
+        struct slice places[SQL_KSQL_RULES];
+    } standard; /* standard.h */
     struct sql_progress progress;
     int64_t progress_due_ms;
     unsigned calls; /* of once_next() */

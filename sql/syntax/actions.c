@@ -129,6 +129,25 @@ struct sql_node *parser_add_over(struct parser *p, struct sql_node *call, const 
     return call;
 }
 
+/* The standard's PERCENTILE_CONT(0.9) WITHIN GROUP (ORDER BY x) becomes PERCENTILE_CONT(x, 0.9). */
+struct sql_node *parser_add_ordered(struct parser *p, struct sql_node *call, const struct sql_node *value,
+                                    bool is_descending)
+{
+    const bool is_percentile = call->operands.n == 1 && !call->is_distinct &&
+                               slice_starts_with(SLICE(call->name.text), "PERCENTILE_");
+
+    parser_add(p, call, value);
+    if (!is_percentile || is_descending) {
+        PARSER_FAIL(p, call->place,
+                    "WITHIN GROUP is only for PERCENTILE_CONT(fraction) and PERCENTILE_DISC(fraction), in "
+                    "ascending order");
+        return call;
+    }
+    call->operands.v[1] = call->operands.v[0];
+    call->operands.v[0] = value;
+    return call;
+}
+
 /* A chain of ANDs or ORs becomes one node, so its length doesn't count as depth. */
 struct sql_node *parser_operator(struct parser *p, enum sql_node_kind kind, struct sql_node *left,
                                  const struct sql_node *right)

@@ -495,6 +495,7 @@ else(A) ::= ELSE expression(X). { A = X; }
 call(A) ::= name(N) OPEN CLOSE. { A = NODE(CALL, N.place); A->name = N; }
 call(A) ::= name(N) OPEN STAR CLOSE. { A = NODE(CALL, N.place); A->name = N; }
 call(A) ::= name(N) OPEN distinct(D) arguments(L) CLOSE. { A = parser_add_all(p, NODE(CALL, N.place), L); A->name = N; A->is_distinct = D; }
+call(A) ::= call(C) WITHIN GROUP OPEN ORDER BY expression(V) descending(D) CLOSE. { A = parser_add_ordered(p, C, V, D); }
 
 %type arguments {struct sql_nodes}
 arguments(A) ::= argument(X). { EMPTY(A); ADD(A) = X; }

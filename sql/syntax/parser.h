@@ -47,6 +47,8 @@ struct sql_node *parser_node(struct parser *p, enum sql_node_kind kind, struct s
 struct sql_node *parser_add(struct parser *p, struct sql_node *node, const struct sql_node *operand);
 struct sql_node *parser_add_all(struct parser *p, struct sql_node *node, struct sql_nodes operands);
 struct sql_node *parser_add_query(struct parser *p, struct sql_node *node, const struct sql_select *query);
+struct sql_node *parser_add_ordered(struct parser *p, struct sql_node *call, const struct sql_node *value,
+                                    bool is_descending);
 struct sql_node *parser_add_over(struct parser *p, struct sql_node *call, const struct sql_over *over);
 struct sql_node *parser_operator(struct parser *p, enum sql_node_kind kind, struct sql_node *left,
                                  const struct sql_node *right);

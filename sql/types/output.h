@@ -38,4 +38,6 @@ struct sql_output {
     void (*progress)(struct sql_output *o, const struct sql_progress *progress);
     /* A sentence for the user, such as "3 records of orders didn't fit". */
     void (*notice)(struct sql_output *o, const char *text);
+    /* The same, but the result is complete, so the sentence may be dropped where it would look like an error. NULL: it is a notice. */
+    void (*hint)(struct sql_output *o, const char *text);
 };

@@ -13,9 +13,23 @@ enum {
     SQL_VALUE_BYTES_MAX = 32 << 20, /* no expression makes a larger value */
 };
 
+/* The rules of ksqlDB that surprise a user of standard SQL. once/standard.h tells that user when one of them changes a result. */
+enum sql_ksql_rule {
+    SQL_KSQL_NONE,
+    SQL_KSQL_NULL_IS_FALSE, /* a comparison with NULL is FALSE, so its NOT is TRUE */
+    SQL_KSQL_TIME_IS_TEXT,  /* = compares two texts of times letter by letter */
+    SQL_KSQL_EMPTY_IS_ZERO, /* a mean or a deviation of too few values is 0 */
+    SQL_KSQL_STDDEV_IS_VARIANCE,
+    SQL_KSQL_RULES
+};
+
 struct sql_value {
     enum sql_kind kind;
-    int32_t scale; /* DECIMAL */
+    union {
+        int32_t scale; /* DECIMAL */
+        enum sql_ksql_rule
+            rule; /* DOUBLE: an aggregate has this value only by that rule. It isn't compared or stored */
+    };
     union {
         /* INTEGER and BIGINT. BOOLEAN: 0 or 1. DATE: days since 1970. TIME, TIMESTAMP: milliseconds since midnight or 1970, in UTC. */
         int64_t integer;

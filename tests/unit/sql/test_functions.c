@@ -300,6 +300,13 @@ TEST(sql_functions, times)
         {"AGO('1 month')", "refused"},
         {"TUMBLE(-1, 'PT1H')", "1969-12-31T23:00:00.000"},
         {"TUMBLE(NOW(), '0 s')", "fails"},
+        {"DATE_TRUNC('WEEK', -1)", "1969-12-29T00:00:00.000"},
+        {"DATE_TRUNC('quarter', '2024-06-30 23:59')", "2024-04-01T00:00:00.000"},
+        {"DATE_TRUNC('day', '2024-03-31T12:00Z', 'Europe/Berlin')", "2024-03-30T23:00:00.000"},
+        {"DATE_TRUNC('hour', '2024-10-27T01:30Z', 'Europe/Berlin')", "2024-10-27T01:00:00.000"},
+        {"DATE_TRUNC('hour', '2024-01-01T00:10Z', 'Asia/Kolkata')", "2023-12-31T23:30:00.000"},
+        {"DATE_TRUNC('year', -9223372036854775807)", "fails"},
+        {"DATE_TRUNC('fortnight', 0)", "refused"},
         {"DATEADD(HOURS, 47, '2024-02-28')", "2024-02-29"},
         {"TIMESUB(MINUTES, 2, '00:01')", "23:59"},
         {"TIMESTAMPADD(DAYS, 9223372036854775807, NOW())", "fails"},
@@ -687,7 +694,7 @@ TEST_LONG(sql_functions, extreme_arguments_are_safe)
                 calls += call_at_random(f, k % 7, pool);
             sql_context_drop(&context);
         }
-        CHECK_EQ(calls > 0, f->kind <= SQL_FUNCTION_TABLE);
+        CHECK_EQ(calls > 0, f->kind <= SQL_FUNCTION_TABLE && !f->is_percentile);
         arena_drop(&own);
     }
 }

@@ -1091,7 +1091,7 @@ TEST(sql_persistent, stored_records_keep_their_format)
     CHECK_STR(
         run(w, "SELECT rowkey_text, rowvalue_text FROM latest('_weir-sql-A') WHERE rowkey_text != "
                "'#owner' ORDER BY 1"),
-        "#checkpoint|2 56be6098db194525; #counts|1 1 0 0 0 0; #first|{\"version\":1,\"id\":\"CSA"
+        "#checkpoint|2 8de83f1acccfcb06; #counts|1 1 0 0 0 0; #first|{\"version\":1,\"id\":\"CSA"
         "S_A_1\",\"stateTopic\":\"_weir-sql-A\",\"text\":\"CREATE STREAM a AS SELECT id FROM s\",\""
         "creator\":null,\"creatorHost\":null,\"types\":{},\"inputs\":[{\"version\":1,\"name\":\"S\",\"t"
         "opic\":\"orders\",\"key\":{\"format\":\"KAFKA\",\"unwrapped\":true},\"value\":{\"format\":\"JSON"

@@ -12,7 +12,7 @@ struct sql_context {
     struct arena scratch; /* has the values of expressions; the query resets it between rows */
     int64_t now_ms;       /* the query keeps it current, or fixed if it runs once */
     bool runs_once;       /* set it before compiling: NOW() is a constant then, and states may be larger */
-    /* Set it before compiling a persistent query that 0.3.0 has created. Its sums and rounded DECIMALs keep ksqlDB's types, which
+    /* Set it before compiling a persistent query that 0.3.0 has created. Its sums and quotients of DECIMALs keep ksqlDB's types, which
      * its topic has, and which overflow easily. */
     bool has_narrow_types;
     bool writes_topic;                /* it is a persistent query, so consumers depend on its types */

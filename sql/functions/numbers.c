@@ -91,7 +91,8 @@ struct sql_value sql_scalar_geo_distance(struct sql_computation *c)
 
 /* ---- rounding ---- */
 
-/* ROUND and TRUNC without places drop a DECIMAL's fraction. ksqlDB's type has no room for a carry, as from 9.9 to 10; ours has. */
+/* ROUND and TRUNC without places drop a DECIMAL's fraction. ksqlDB's type has no room for a carry, as from 9.9 to 10; ours has,
+ * unless a topic stores it. */
 bool sql_prepare_round(struct sql_call *call, struct sql_error *e)
 {
     const struct sql_type *type = call->type;
@@ -100,7 +101,8 @@ bool sql_prepare_round(struct sql_call *call, struct sql_error *e)
                           ? type->scale
                           : 0;
     const int precision = type->precision - type->scale + scale;
-    const bool adds_digit = precision == 0 || (!call->context->has_narrow_types && precision < SQL_DECIMAL_DIGITS);
+    const bool adds_digit =
+        precision == 0 || (!call->context->writes_topic && precision < SQL_DECIMAL_DIGITS);
 
     if (type->kind == SQL_DECIMAL)
         call->type = sql_type_decimal(call->context->arena, precision + adds_digit, scale);

@@ -381,14 +381,18 @@ TEST(sql_functions, clock_stands_still_once)
     CHECK(!sql_expression_constant(sql_compile(&scope, parse("RANDOM()"), &error)));
 }
 
-/* Sums and rounded decimals get wider types than their arguments, except in a persistent query of 0.3.0. */
+/* Sums and rounded decimals get wider types than their arguments, as far as a topic's consumers allow. */
 TEST(sql_functions, results_have_room)
 {
     set_up();
+    context.writes_topic = true;
+    CHECK_EQ(sql_compile_call(&scope, parse("SUM(1.0)"), &error)->call.type->precision, 38);
     context.has_narrow_types = true;
+    CHECK_EQ(sql_compile_call(&scope, parse("SUM(1.0)"), &error)->call.type->precision, 2);
+    context.has_narrow_types = false;
     CHECK_EQ(sql_compile_call(&scope, parse("SUM(1)"), &error)->call.type->kind, SQL_INTEGER);
     CHECK_STR(outcome_of("CEIL(9.5)"), "fails");
-    context.has_narrow_types = false;
+    context.writes_topic = false;
     CHECK_STR(outcome_of("CEIL(9.5)"), "10.0");
     CHECK_EQ(sql_compile_call(&scope, parse("SUM(1)"), &error)->call.type->kind, SQL_BIGINT);
 }

@@ -23,6 +23,8 @@ struct sql_cluster *sql_cluster_fork(struct sql_cluster *c);
 void sql_cluster_close_fork(struct sql_cluster *fork); /* NULL is fine */
 /* Interrupts one handle and wakes it, or lets it work again. Any thread may call this. */
 void sql_cluster_set_interrupted(struct sql_cluster *c, bool is_interrupted);
+/* From now on, the handle waits only so long for an unavailable broker. 0: as long as the user has chosen. */
+void sql_cluster_limit_waiting(struct sql_cluster *c, int limit_ms);
 
 /* ---- a server's work for its callers ---- */
 

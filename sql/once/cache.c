@@ -1,225 +1,59 @@
-/* Once a second, the thread of a copy asks where its topic ends, and checks that the topic still has the same id.
- * When it has read that far, the copy is known to be as new as that check. The thread ends at its first error, and the next query makes a
- * new copy. */
+/* The copies of a server, and their files. A process locks the first free one of the directories NAME, NAME.1, NAME.2 and so on, so that servers
+ * may share a state directory. A file is named after a hash of its table's declaration. */
 #include "sql/once/cache.h"
-#include "sql/once/latest.h"
-#include "sql/once/topic.h"
-#include <pthread.h>
+#include "base/check.h"
+#include "base/containers/map.h"
+#include "base/text/text.h"
+#include "sql/common/state_dir.h"
+#include "sql/once/follower.h"
+#include <dirent.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <sys/file.h>
+#include <sys/stat.h>
 #include <time.h>
+#include <unistd.h>
 
 enum {
-    COPIES_MAX = 32,
-    COPY_MEMORY_KIB = 4 << 10,
-    CHECK_INTERVAL_MS = 1000,
+    COPIES_MAX = 32, /* that haven't ended */
+    DIRECTORIES_MAX = 100,
     AGE_MAX_MS = 5000,
+    CATALOG_DELAY_MAX_MS = 2000,
     UNUSED_MAX_MS = 60 * 60 * 1000,
-    FOLLOWER_WAIT_MS = 100,
-    QUERY_WAIT_NS = 2 * 1000 * 1000,
+    UNUSED_FILE_MAX_S = 7 * 24 * 3600,
+    SWEEP_INTERVAL_MS = 60 * 60 * 1000,
+    NAP_NS = 2 * 1000 * 1000,
+    NAME_LEN = 16,
 };
-#define NEVER (INT64_MIN / 2)
 
 struct sql_table_cache {
     struct heap *heap;
     struct sql_cluster *cluster;
-    char *directory;
-    pthread_mutex_t lock;
+    char *path;             /* NULL: the files are temporary */
+    DIR *directory;         /* it holds the lock */
+    struct sql_error error; /* why there is no directory; empty: none was wanted */
+
+    pthread_mutex_t lock;              /* for the rest */
     VECTOR(struct once_copy *) copies; /* the least recently used one is first */
+    struct arena tables_arena;
+    struct map tables_by_name, tables_by_file;
+    int64_t version;
+    int64_t asked_ms; /* since when the catalog is awaited; ONCE_NEVER: it isn't */
+    int64_t sweep_due_ms;
 };
 
-struct once_copy {
-    struct arena arena;
-    const struct sql_source *source;
-    struct slice saved_source;
-    struct sql_cluster *cluster;
-    pthread_t thread;
-
-    atomic_int users; /* it rises only under the cache's lock */
-    atomic_bool has_ended;
-    _Atomic int64_t used_ms;
-    _Atomic int64_t complete_ms; /* the copy has all that was committed by then */
-    _Atomic int64_t active_ms;   /* when the thread has last made progress */
-    _Atomic int64_t records, total;
-
-    pthread_mutex_t lock; /* for the rest */
-    struct once_database database;
-    struct once_latest latest;
-    struct once_losses losses;
-};
-
-/* ---- the thread of a copy ---- */
-
-struct follower {
-    struct once_copy *copy;
-    struct arena arena, scratch;
-    struct sql_reader *reader;
-    struct sql_decoder *decoder;
-    struct sql_value *row;
-    struct bytes key, packed;
-    struct once_ranges unread, checked;
-    int64_t checked_ms;
-    int n_behind;                 /* partitions that haven't reached the ends of `checked` */
-    struct sql_topic_id topic_id; /* from before the first read */
-    struct sql_error error;
-};
-
-static bool open_follower(struct follower *f)
+void once_nap(void)
 {
-    struct once_copy *c = f->copy;
-    size_t n_slots = (size_t)sql_source_slots(c->source);
-    bool *is_used = arena_alloc(&f->arena, n_slots);
-
-    memset(is_used, true, (size_t)c->source->columns.n + ONCE_COPIED_PSEUDO_COLUMNS);
-    f->decoder = sql_decoder_new(c->arena.heap, c->cluster, c->source, is_used);
-    (void)sql_decoder_watch(f->decoder, NULL);
-    f->row = arena_alloc(&f->arena, n_slots * sizeof(*f->row));
-    f->checked_ms = sql_cluster_monotonic_ms(c->cluster);
-    if (!sql_cluster_find_topic_id(c->cluster, c->source->topic, SQL_ALL_BROKERS, &f->topic_id, &f->error) ||
-        uuid_is_zero(f->topic_id.uuid) ||
-        !once_ranges_find(c->cluster, &f->arena, c->source->topic, &f->checked, &f->error))
-        return false;
-    c->total = once_ranges_size(&f->checked);
-    f->unread = once_ranges_copy(&f->arena, &f->checked);
-    for (int32_t i = 0; i < f->unread.n; i++) {
-        f->n_behind += f->unread.v[i].start < f->unread.v[i].end;
-        f->unread.v[i].end = SQL_NO_END;
-    }
-    f->reader = sql_reader_open(c->cluster, c->source->topic, f->unread.v, f->unread.n, &f->error);
-    return f->reader;
+    nanosleep(&(struct timespec){.tv_nsec = NAP_NS}, NULL);
 }
 
-/* False also if the topic isn't the one that was copied. */
-static bool check_topic(struct follower *f)
+/* Without its directory and its ending. */
+static struct slice name_file(struct arena *a, struct slice saved_source)
 {
-    struct once_copy *c = f->copy;
-    struct once_ranges now;
-    struct sql_topic_id id;
-
-    c->active_ms = f->checked_ms = sql_cluster_monotonic_ms(c->cluster);
-    if (!once_ranges_find(c->cluster, &f->scratch, c->source->topic, &now, &f->error) ||
-        !sql_cluster_find_topic_id(c->cluster, c->source->topic, SQL_ANY_BROKER, &id, &f->error) ||
-        !uuid_eq(id.uuid, f->topic_id.uuid) || now.n != f->checked.n)
-        return false;
-    for (int32_t i = 0; i < now.n; i++) {
-        if (now.v[i].end < f->checked.v[i].end || now.v[i].start < f->checked.v[i].start)
-            return false;
-        if (now.v[i].start > f->checked.v[i].start) {
-            pthread_mutex_lock(&c->lock);
-            once_latest_trim(&c->latest, &now.v[i]);
-            pthread_mutex_unlock(&c->lock);
-        }
-        f->checked.v[i] = now.v[i];
-        f->n_behind += f->unread.v[i].start < now.v[i].end;
-    }
-    return true;
+    return SLICE(arena_printf(a, "%0*" PRIx64, NAME_LEN, map_hash(0, saved_source)));
 }
 
-static bool apply_record(struct follower *f, const struct sql_record *record)
-{
-    struct once_copy *c = f->copy;
-    enum once_decoded decoded = once_decode(f->decoder, c->source, record, &f->scratch, f->row, &f->error);
-
-    f->packed.len = 0;
-    for (int i = 0; decoded == ONCE_ROW && i < c->source->columns.n + ONCE_COPIED_PSEUDO_COLUMNS; i++)
-        sql_value_pack(&f->packed, &f->row[i]);
-    pthread_mutex_lock(&c->lock);
-    once_count_loss(&c->losses, decoded, f->decoder, record, &f->error);
-    if (decoded == ONCE_ROW || decoded == ONCE_TOMBSTONE) {
-        once_latest_key(&f->key, c->source, record, f->row);
-        once_latest_put(&c->latest, bytes_slice(&f->key), record,
-                        decoded == ONCE_ROW ? bytes_slice(&f->packed) : SLICE_NULL);
-    }
-    bool ok = decoded != ONCE_FAILED && !c->database.has_failed;
-    pthread_mutex_unlock(&c->lock);
-    c->records++;
-    return ok;
-}
-
-static void advance(struct follower *f, int32_t partition, int64_t offset)
-{
-    int64_t *position = &f->unread.v[partition].start, end = f->checked.v[partition].end;
-
-    if (offset <= *position)
-        return;
-    f->n_behind -= *position < end && offset >= end;
-    *position = offset;
-    f->copy->active_ms = sql_cluster_monotonic_ms(f->copy->cluster);
-}
-
-static bool follow_step(struct follower *f)
-{
-    struct once_copy *c = f->copy;
-    struct sql_record record;
-    enum sql_read read = sql_reader_next(f->reader, &record, &f->error);
-
-    if (read == SQL_READ_FAILED || (read == SQL_READ_RECORD && !apply_record(f, &record)))
-        return false;
-    if (read == SQL_READ_RECORD || read == SQL_READ_CAUGHT_UP)
-        advance(f, record.partition, record.offset + (read == SQL_READ_RECORD));
-    if (f->n_behind == 0) {
-        int64_t now_ms = sql_cluster_monotonic_ms(c->cluster);
-
-        c->complete_ms = f->checked_ms;
-        if (now_ms - f->checked_ms >= CHECK_INTERVAL_MS)
-            return (c->users > 0 || now_ms - c->used_ms < UNUSED_MAX_MS) && check_topic(f);
-    }
-    if (read == SQL_READ_WAIT)
-        sql_cluster_wait(c->cluster, FOLLOWER_WAIT_MS);
-    return true;
-}
-
-static void *follow_topic(void *copy)
-{
-    struct follower f = {.copy = copy};
-    struct heap *heap = f.copy->arena.heap;
-
-    arena_init(&f.arena, heap, SIZE_MAX);
-    arena_init(&f.scratch, heap, SIZE_MAX);
-    bytes_init(&f.key, heap);
-    bytes_init(&f.packed, heap);
-    if (open_follower(&f))
-        while (!f.copy->has_ended && follow_step(&f))
-            arena_reset(&f.scratch);
-    f.copy->has_ended = true;
-    sql_reader_close(f.reader);
-    sql_decoder_drop(f.decoder);
-    bytes_drop(&f.key);
-    bytes_drop(&f.packed);
-    arena_drop(&f.scratch);
-    arena_drop(&f.arena);
-    return NULL;
-}
-
-/* ---- copies ---- */
-
-static void free_copy(struct once_copy *c)
-{
-    sql_cluster_close_fork(c->cluster);
-    once_database_close(&c->database);
-    pthread_mutex_destroy(&c->lock);
-    arena_drop(&c->arena);
-    heap_free(c->arena.heap, c);
-}
-
-static struct once_copy *start_copy(struct sql_table_cache *cache, const struct sql_source *source,
-                                    struct slice saved, struct sql_error *e)
-{
-    struct once_copy *c = heap_alloc(cache->heap, sizeof(*c));
-
-    arena_init(&c->arena, cache->heap, SIZE_MAX);
-    c->source = sql_source_copy(&c->arena, source);
-    c->saved_source = arena_copy(&c->arena, saved);
-    c->cluster = sql_cluster_fork(cache->cluster);
-    c->used_ms = c->active_ms = sql_cluster_monotonic_ms(c->cluster);
-    c->complete_ms = NEVER;
-    pthread_mutex_init(&c->lock, NULL);
-    once_database_open(&c->database, cache->directory, COPY_MEMORY_KIB);
-    once_latest_create(&c->latest, &c->database, 0, true);
-    if (!c->database.has_failed && pthread_create(&c->thread, NULL, follow_topic, c) == 0)
-        return c;
-    sql_fail(e, "%s", c->database.has_failed ? c->database.error.message : "no thread can be started");
-    free_copy(c);
-    return NULL;
-}
+/* ---- copies; the caller holds the cache's lock ---- */
 
 static void end_copy(struct once_copy *c)
 {
@@ -227,74 +61,132 @@ static void end_copy(struct once_copy *c)
     sql_cluster_set_interrupted(c->cluster, true);
 }
 
-static void drop_copy(struct once_copy *c)
+static void free_copy(struct once_copy *c)
 {
-    end_copy(c);
-    pthread_join(c->thread, NULL);
+    sql_cluster_close_fork(c->cluster);
+    pthread_mutex_destroy(&c->lock);
+    arena_drop(&c->arena);
+    heap_free(c->arena.heap, c);
+}
+
+static void free_closed_copies(struct sql_table_cache *cache)
+{
+    for (int i = cache->copies.n - 1; i >= 0; i--) {
+        struct once_copy *c = cache->copies.v[i];
+
+        if (c->is_closed && c->users == 0) {
+            vector_remove(&cache->copies, i, 1);
+            pthread_join(c->thread, NULL);
+            free_copy(c);
+        }
+    }
+}
+
+static struct once_copy *start_copy(struct sql_table_cache *cache, const struct sql_source *source,
+                                    struct slice saved, struct once_copy *previous, struct sql_error *e)
+{
+    struct once_copy *c = heap_alloc(cache->heap, sizeof(*c));
+
+    ASSERT(!previous || previous->has_ended);
+    arena_init(&c->arena, cache->heap, SIZE_MAX);
+    c->source = sql_source_copy(&c->arena, source);
+    c->file = (struct once_copy_file){.heap = cache->heap, .source = arena_copy(&c->arena, saved)};
+    c->file_name = name_file(&c->arena, saved);
+    if (cache->path)
+        c->file.path = arena_printf(&c->arena, "%s/%s.db", cache->path, (const char *)c->file_name.p);
+    c->cluster = sql_cluster_fork(cache->cluster);
+    c->active_ms = sql_cluster_monotonic_ms(c->cluster);
+    c->complete_ms = ONCE_NEVER;
+    if ((c->previous = previous))
+        previous->users++;
+    pthread_mutex_init(&c->lock, NULL);
+    if (pthread_create(&c->thread, NULL, once_follow_topic, c) == 0)
+        return c;
+    sql_fail(e, "no thread can be started");
+    once_copy_release(previous);
     free_copy(c);
-}
-
-/* These two remove a copy from the list, and return it or NULL. */
-static struct once_copy *take_matching(struct sql_table_cache *cache, struct slice saved)
-{
-    for (int i = 0; i < cache->copies.n; i++) {
-        struct once_copy *c = cache->copies.v[i];
-
-        if (!c->has_ended && slice_eq(c->saved_source, saved)) {
-            vector_remove(&cache->copies, i, 1);
-            return c;
-        }
-    }
     return NULL;
 }
 
-static struct once_copy *take_unused(struct sql_table_cache *cache, bool must_have_ended)
+/* Ends the least recently used copy, if there are too many. */
+static bool make_room(struct sql_table_cache *cache, struct sql_error *e)
 {
-    for (int i = 0; i < cache->copies.n; i++) {
+    struct once_copy *unused = NULL;
+    int n = 0;
+
+    for (int i = cache->copies.n - 1; i >= 0; i--) {
         struct once_copy *c = cache->copies.v[i];
 
-        if (c->users == 0 && (c->has_ended || !must_have_ended)) {
-            vector_remove(&cache->copies, i, 1);
-            return c;
-        }
+        n += !c->has_ended;
+        if (!c->has_ended && c->users == 0)
+            unused = c;
     }
-    return NULL;
+    if (n >= COPIES_MAX && unused)
+        end_copy(unused);
+    return n < COPIES_MAX || unused || sql_fail(e, "all %d copies are in use", COPIES_MAX);
 }
 
+/* Of the copies of one table, the newest is the last in the list, and all others have ended. */
 static struct once_copy *use_copy(struct sql_table_cache *cache, const struct sql_source *source,
                                   struct slice saved, struct sql_error *e)
 {
-    pthread_mutex_lock(&cache->lock);
-    struct once_copy *c = take_matching(cache, saved), *unused = take_unused(cache, true);
-    if (cache->copies.n == COPIES_MAX)
-        unused = take_unused(cache, false);
-    if (!c && cache->copies.n < COPIES_MAX)
-        c = start_copy(cache, source, saved, e);
-    else if (!c)
-        sql_fail(e, "all %d copies are in use", COPIES_MAX);
-    if (c) {
-        c->users++;
-        *vector_add(cache->heap, &cache->copies) = c;
-    }
-    pthread_mutex_unlock(&cache->lock);
-    if (unused)
-        drop_copy(unused);
-    return c;
+    free_closed_copies(cache);
+
+    int at = cache->copies.n - 1;
+
+    while (at >= 0 && !slice_eq(cache->copies.v[at]->file.source, saved))
+        at--;
+
+    struct once_copy *c = at >= 0 ? cache->copies.v[at] : NULL;
+
+    if (c && !c->has_ended)
+        vector_remove(&cache->copies, at, 1);
+    else if (!make_room(cache, e) || !(c = start_copy(cache, source, saved, c, e)))
+        return NULL;
+    c->users++;
+    c->used_ms = sql_cluster_monotonic_ms(cache->cluster);
+    return *vector_add(cache->heap, &cache->copies) = c;
 }
 
-/* False also if the copy is stuck. The query then reads the topic itself, and so gets either new rows or the reason. */
+/* ---- queries ---- */
+
+#define give_notice(q, ...) (q)->o->output->notice((q)->o->output, arena_printf((q)->arena, __VA_ARGS__))
+
+/* Keeps the query from reading the topic, which would wait for the cluster. False: the query has failed. */
+static bool accept_old_rows(struct once_query *q, struct once_copy *c)
+{
+    const int64_t wall_ms = sql_cluster_wall_ms(q->o->cluster);
+
+    pthread_mutex_lock(&c->lock);
+    const bool is_whole = c->file.contents.is_whole;
+    const long long age_s = (wall_ms - c->file.contents.time_ms) / 1000;
+    struct sql_error e = c->error;
+    pthread_mutex_unlock(&c->lock);
+
+    if (is_whole && q->o->accepts_old_rows) {
+        give_notice(q, "the rows of %s are as they were %lld s ago: %s", c->source->name, age_s, e.message);
+        return true;
+    }
+    if (is_whole)
+        sql_fail(&e, "%s. To get the rows of %lld s ago, set '" SQL_OLD_ROWS "' to 'true'", e.message, age_s);
+    e.retriable = true;
+    return once_database_fail(&q->database, &e);
+}
+
+/* False also if the copy is stuck for an unknown reason. The query then reads the topic itself, and so gets either new rows or the reason. */
 static bool wait_until_fresh(struct once_query *q, struct once_copy *c)
 {
-    int64_t began_ms = sql_cluster_monotonic_ms(q->o->cluster);
+    const int64_t began_ms = sql_cluster_monotonic_ms(q->o->cluster);
 
-    c->used_ms = began_ms;
     while (!c->has_ended && began_ms - c->complete_ms > AGE_MAX_MS) {
+        if (c->is_unavailable)
+            return accept_old_rows(q, c);
         q->progress = (struct sql_progress){c->records, c->total};
         bool goes_on = once_tick(q) && sql_cluster_monotonic_ms(q->o->cluster) - c->active_ms <= AGE_MAX_MS;
         q->progress = (struct sql_progress){0};
         if (!goes_on)
             return false;
-        nanosleep(&(struct timespec){.tv_nsec = QUERY_WAIT_NS}, NULL);
+        once_nap();
     }
     return !c->has_ended;
 }
@@ -302,24 +194,32 @@ static bool wait_until_fresh(struct once_query *q, struct once_copy *c)
 struct once_copy *once_copy_acquire(struct once_query *q, const struct sql_source *source,
                                     struct once_losses *losses)
 {
+    struct sql_table_cache *cache = q->o->cache;
+    struct sql_error e = cache->error;
+
     q->packed.len = 0;
     sql_source_save(&(struct json){.out = &q->packed}, NULL, source);
+    pthread_mutex_lock(&cache->lock);
+    struct once_copy *c = e.message[0] ? NULL : use_copy(cache, source, bytes_slice(&q->packed), &e);
+    pthread_mutex_unlock(&cache->lock);
 
-    struct sql_error e;
-    struct once_copy *c = use_copy(q->o->cache, source, bytes_slice(&q->packed), &e);
-    if (!c)
-        q->o->output->notice(
-            q->o->output,
-            arena_printf(q->arena, "the server can't keep a copy of %s, so it reads the whole topic: %s",
-                         source->name, e.message));
-    if (!c || !wait_until_fresh(q, c)) {
-        once_copy_release(c);
-        return NULL;
+    const bool is_usable = c && wait_until_fresh(q, c);
+
+    if (c) {
+        pthread_mutex_lock(&c->lock);
+        if (is_usable)
+            *losses = c->file.contents.losses;
+        else if (c->file.database.has_failed)
+            sql_fail(&e, "its file has failed: %s", sqlite3_errstr(c->file.database.code));
+        pthread_mutex_unlock(&c->lock);
     }
-    pthread_mutex_lock(&c->lock);
-    *losses = c->losses;
-    pthread_mutex_unlock(&c->lock);
-    return c;
+    if (is_usable)
+        return c;
+    if (e.message[0])
+        give_notice(q, "the server can't keep a copy of %s, so it reads the whole topic: %s", source->name,
+                    e.message);
+    once_copy_release(c);
+    return NULL;
 }
 
 void once_copy_release(struct once_copy *c)
@@ -328,42 +228,47 @@ void once_copy_release(struct once_copy *c)
         c->users--;
 }
 
+static void fail_lost_copy(struct once_query *q, struct once_copy *c)
+{
+    const struct once_database *d = &c->file.database;
+    struct sql_error e;
+
+    sql_fail(&e, "the server has lost its copy of %s (%s), and makes a new one; try again", c->source->name,
+             d->has_failed ? sqlite3_errstr(d->code) : "the topic has changed");
+    e.retriable = true;
+    once_database_fail(&q->database, &e);
+    if (d->has_failed)
+        end_copy(c);
+}
+
 struct slice once_copy_next(struct once_copy *c, struct once_step *s, struct slice last_key)
 {
-    sqlite3_stmt *rows = c->latest.rows;
+    struct once_database *d = &c->file.database;
     struct slice packed = SLICE_NULL;
 
     pthread_mutex_lock(&c->lock);
-    once_bind(&c->database, rows, 1, bytes_slice(&s->key));
-    once_bind(&c->database, rows, 2, last_key);
-    if (once_fetch(&c->database, rows)) {
-        struct slice key = once_column(rows, 1);
+    if (c->file.contents.is_whole) {
+        sqlite3_stmt *rows = c->file.latest.rows;
 
-        s->key.len = 0;
-        bytes_add(&s->key, key.p, key.len);
-        bytes_add(&s->key, "", 1);
-        packed = arena_copy(&s->values, once_column(rows, 0));
-        sqlite3_reset(rows);
-    } else if (c->database.has_failed) {
-        once_database_fail(&s->query->database, &c->database.error);
-        end_copy(c);
+        once_bind(d, rows, 1, bytes_slice(&s->key));
+        once_bind(d, rows, 2, last_key);
+        if (once_fetch(d, rows)) {
+            struct slice key = once_column(rows, 1);
+
+            s->key.len = 0;
+            bytes_add(&s->key, key.p, key.len);
+            bytes_add(&s->key, "", 1);
+            packed = arena_copy(&s->values, once_column(rows, 0));
+            sqlite3_reset(rows);
+        }
     }
+    if (!c->file.contents.is_whole || d->has_failed)
+        fail_lost_copy(s->query, c);
     pthread_mutex_unlock(&c->lock);
     return packed;
 }
 
-/* ---- the cache ---- */
-
-struct sql_table_cache *sql_table_cache_new(struct heap *heap, struct sql_cluster *cluster,
-                                            const char *directory)
-{
-    struct sql_table_cache *cache = heap_alloc(heap, sizeof(*cache));
-
-    *cache = (struct sql_table_cache){
-        .heap = heap, .cluster = cluster, .directory = directory ? heap_str(heap, SLICE(directory)) : NULL};
-    pthread_mutex_init(&cache->lock, NULL);
-    return cache;
-}
+/* ---- the catalog ---- */
 
 void sql_table_cache_forget(struct sql_table_cache *cache, const char *topic)
 {
@@ -376,6 +281,152 @@ void sql_table_cache_forget(struct sql_table_cache *cache, const char *topic)
     pthread_mutex_unlock(&cache->lock);
 }
 
+void sql_table_cache_await_catalog(struct sql_table_cache *cache)
+{
+    if (!cache)
+        return;
+    pthread_mutex_lock(&cache->lock);
+    if (cache->asked_ms == ONCE_NEVER)
+        cache->asked_ms = sql_cluster_monotonic_ms(cache->cluster);
+    pthread_mutex_unlock(&cache->lock);
+}
+
+static void list_tables(struct sql_table_cache *cache, const struct sql_sources *sources)
+{
+    struct arena *a = &cache->tables_arena;
+    struct bytes saved = {.heap = cache->heap};
+    const uint64_t seed = sql_cluster_random(cache->cluster);
+
+    map_drop(&cache->tables_by_name);
+    map_drop(&cache->tables_by_file);
+    arena_reset(a);
+    map_init(&cache->tables_by_name, cache->heap, seed);
+    map_init(&cache->tables_by_file, cache->heap, seed);
+    for (int i = 0; i < sources->n; i++) {
+        if (!sources->v[i]->is_table)
+            continue;
+
+        struct sql_source *table = sql_source_copy(a, sources->v[i]);
+
+        saved.len = 0;
+        sql_source_save(&(struct json){.out = &saved}, NULL, table);
+        map_put(&cache->tables_by_name, SLICE(table->name), table);
+        map_put(&cache->tables_by_file, name_file(a, bytes_slice(&saved)), table);
+    }
+    bytes_drop(&saved);
+}
+
+/* A query may know a newer catalog, so a copy that was used since the catalog was asked stays. True: no dropped table has a copy. */
+static bool end_unneeded_copies(struct sql_table_cache *cache)
+{
+    bool is_done = true;
+
+    for (int i = 0; i < cache->copies.n; i++) {
+        struct once_copy *c = cache->copies.v[i];
+        const bool is_declared = map_get(&cache->tables_by_file, c->file_name);
+
+        if (c->users == 0 && cache->asked_ms - c->used_ms > (is_declared ? UNUSED_MAX_MS : 0))
+            end_copy(c);
+        is_done &= is_declared;
+    }
+    return is_done;
+}
+
+static bool is_file_needed(struct sql_table_cache *cache, const char *file)
+{
+    const struct slice name = slice_head(SLICE(file), NAME_LEN);
+    struct stat status;
+
+    for (int i = 0; i < cache->copies.n; i++)
+        if (slice_eq(cache->copies.v[i]->file_name, name))
+            return true;
+    return map_get(&cache->tables_by_file, name) &&
+           (fstatat(dirfd(cache->directory), file, &status, 0) != 0 ||
+            time(NULL) - status.st_mtime < UNUSED_FILE_MAX_S);
+}
+
+static void sweep_files(struct sql_table_cache *cache)
+{
+    rewinddir(cache->directory);
+    for (const struct dirent *file; (file = readdir(cache->directory));)
+        if (slice_starts_with(SLICE(strchrnul(file->d_name, '.')), ".db") &&
+            !is_file_needed(cache, file->d_name))
+            (void)unlinkat(dirfd(cache->directory), file->d_name, 0);
+}
+
+void sql_table_cache_set_catalog(struct sql_table_cache *cache, int64_t version,
+                                 const struct sql_sources *sources)
+{
+    if (!cache)
+        return;
+    pthread_mutex_lock(&cache->lock);
+    ASSERT(cache->asked_ms != ONCE_NEVER);
+    if (version != cache->version) {
+        list_tables(cache, sources);
+        cache->version = version;
+        cache->sweep_due_ms = ONCE_NEVER;
+    }
+    free_closed_copies(cache);
+    if (!end_unneeded_copies(cache)) {
+        cache->sweep_due_ms = ONCE_NEVER;
+    } else if (cache->directory && cache->asked_ms >= cache->sweep_due_ms) {
+        sweep_files(cache);
+        cache->sweep_due_ms = cache->asked_ms + SWEEP_INTERVAL_MS;
+    }
+    cache->asked_ms = ONCE_NEVER;
+    pthread_mutex_unlock(&cache->lock);
+}
+
+const struct sql_source *sql_table_cache_recall(struct sql_table_cache *cache, struct arena *a,
+                                                const char *name, bool *is_late)
+{
+    if (!cache)
+        return NULL;
+    pthread_mutex_lock(&cache->lock);
+    const struct sql_source *table = map_get(&cache->tables_by_name, SLICE(name));
+    if (table)
+        table = sql_source_copy(a, table);
+    *is_late = cache->asked_ms != ONCE_NEVER &&
+               sql_cluster_monotonic_ms(cache->cluster) - cache->asked_ms > CATALOG_DELAY_MAX_MS;
+    pthread_mutex_unlock(&cache->lock);
+    return table;
+}
+
+/* ---- the cache ---- */
+
+static bool lock_directory(struct sql_table_cache *cache, const char *name, struct sql_error *e)
+{
+    for (int i = 0; i < DIRECTORIES_MAX; i++) {
+        const char *path = i == 0 ? name : arena_printf(&cache->tables_arena, "%s.%d", name, i);
+
+        if (!sql_make_state_dir(path, e))
+            return false;
+        if (!(cache->directory = opendir(path)))
+            return sql_fail(e, "can't open the directory %s: %s", path, strerror(errno));
+        if (flock(dirfd(cache->directory), LOCK_EX | LOCK_NB) == 0)
+            return (cache->path = heap_str(cache->heap, SLICE(path)));
+        closedir(cache->directory);
+        cache->directory = NULL;
+    }
+    return sql_fail(e, "can't lock the directory %s", name);
+}
+
+struct sql_table_cache *sql_table_cache_new(struct heap *heap, struct sql_cluster *cluster,
+                                            const char *directory)
+{
+    struct sql_table_cache *cache = heap_alloc(heap, sizeof(*cache));
+
+    *cache =
+        (struct sql_table_cache){.heap = heap, .cluster = cluster, .version = -1, .asked_ms = ONCE_NEVER};
+    pthread_mutex_init(&cache->lock, NULL);
+    arena_init(&cache->tables_arena, heap, SIZE_MAX);
+    map_init(&cache->tables_by_name, heap, 0);
+    map_init(&cache->tables_by_file, heap, 0);
+    if (directory)
+        (void)lock_directory(cache, directory, &cache->error);
+    return cache;
+}
+
 void sql_table_cache_drop(struct sql_table_cache *cache)
 {
     if (!cache)
@@ -383,9 +434,16 @@ void sql_table_cache_drop(struct sql_table_cache *cache)
     for (int i = 0; i < cache->copies.n; i++)
         end_copy(cache->copies.v[i]);
     for (int i = 0; i < cache->copies.n; i++)
-        drop_copy(cache->copies.v[i]);
+        pthread_join(cache->copies.v[i]->thread, NULL);
+    for (int i = 0; i < cache->copies.n; i++)
+        free_copy(cache->copies.v[i]);
     vector_drop(cache->heap, &cache->copies);
+    map_drop(&cache->tables_by_name);
+    map_drop(&cache->tables_by_file);
+    arena_drop(&cache->tables_arena);
+    if (cache->directory)
+        closedir(cache->directory);
     pthread_mutex_destroy(&cache->lock);
-    heap_free(cache->heap, cache->directory);
+    heap_free(cache->heap, cache->path);
     heap_free(cache->heap, cache);
 }

@@ -1,10 +1,6 @@
 #include "sql/once/database.h"
 #include <endian.h>
-#include <errno.h>
-#include <limits.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <unistd.h>
+#include <stdarg.h>
 
 enum { STATEMENT_BYTES_MAX = 1024 };
 
@@ -21,6 +17,7 @@ bool once_database_check(struct once_database *d, int code)
     if (d->has_failed || code == SQLITE_OK || code == SQLITE_ROW || code == SQLITE_DONE)
         return !d->has_failed;
     d->has_failed = true;
+    d->code = code;
     sql_fail(&d->error,
              "the query can't store its rows: %s; temporary files are in $TMPDIR, or else in /var/tmp",
              sqlite3_errstr(code));
@@ -28,28 +25,14 @@ bool once_database_check(struct once_database *d, int code)
     return false;
 }
 
-void once_database_open(struct once_database *d, const char *directory, int memory_kib)
+void once_database_open(struct once_database *d, int memory_kib)
 {
-    char path[PATH_MAX] = "";
-
-    if (directory) {
-        snprintf(path, sizeof(path), "%s/table-XXXXXX", directory);
-        int file = mkstemp(path);
-        if (file < 0) {
-            sql_fail(&d->error, "can't create a file in %s: %s", directory, strerror(errno));
-            d->has_failed = true;
-            return;
-        }
-        close(file);
-    }
     once_database_check(
-        d, sqlite3_open_v2(path, &d->connection, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL));
+        d, sqlite3_open_v2("", &d->connection, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL));
     once_execute(d,
                  "PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF; PRAGMA secure_delete = OFF; "
                  "PRAGMA temp_store = FILE; PRAGMA cache_size = -%d; BEGIN",
                  memory_kib);
-    if (directory)
-        unlink(path);
 }
 
 void once_database_close(struct once_database *d)

@@ -1,4 +1,4 @@
-/* An SQLite database whose file nobody else can open, and that ends with its connection.
+/* An SQLite database whose file nobody else opens.
  *
  * Errors: the first failure stays in `error`, and all later calls do nothing. So a caller checks `has_failed` once, after its work.
  * Always: statements are made of our own words and of numbers. A user's text reaches SQLite only as a bound value. */
@@ -10,10 +10,11 @@ struct once_database {
     sqlite3 *connection; /* NULL: it isn't open */
     bool has_failed;
     struct sql_error error;
+    int code; /* SQLite's, if SQLite has failed */
 };
 
-/* `directory` NULL: that of temporary files. The cache of pages takes up to `memory_kib`, and so does each sort. */
-void once_database_open(struct once_database *d, const char *directory, int memory_kib);
+/* It is a temporary file. The cache of pages takes up to `memory_kib`, and so does each sort. */
+void once_database_open(struct once_database *d, int memory_kib);
 void once_database_close(struct once_database *d);
 bool once_database_fail(struct once_database *d, const struct sql_error *e); /* returns false */
 bool once_database_check(struct once_database *d, int result_code);

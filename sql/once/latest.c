@@ -5,7 +5,8 @@ void once_latest_create(struct once_latest *l, struct once_database *d, int t, b
 {
     l->database = d;
     l->table_number = t;
-    once_execute(d, "CREATE TABLE t%d(key, part, position, time, packed, UNIQUE(key, part))", t);
+    once_execute(d, "CREATE TABLE IF NOT EXISTS t%d(key, part, position, time, packed, UNIQUE(key, part))",
+                 t);
     l->put = once_prepare(d,
                           "INSERT INTO t%d VALUES (?1, ?2, ?3, ?4, ?5) ON CONFLICT DO UPDATE SET position = "
                           "?3, time = ?4, packed = ?5",

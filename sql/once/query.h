@@ -7,10 +7,12 @@
 
 /* Copies of tables that follow their topics, so that a server finds a key without reading the topic. Any thread may use it. */
 struct sql_table_cache;
-/* It forks the cluster. `directory` NULL: temporary files. */
+/* It forks the cluster. All files in the directory become its own. `directory` NULL: temporary files. */
 struct sql_table_cache *sql_table_cache_new(struct heap *heap, struct sql_cluster *cluster,
                                             const char *directory);
 void sql_table_cache_drop(struct sql_table_cache *cache); /* NULL is fine */
+
+#define SQL_OLD_ROWS "ksql.query.pull.enable.standby.reads"
 
 struct sql_once {
     struct heap *heap;
@@ -20,6 +22,7 @@ struct sql_once {
     struct sql_table_cache *cache;                        /* NULL: none */
     bool (*before_scan)(void *user, struct sql_error *e); /* as in struct sql_options */
     void *user;
+    bool accepts_old_rows; /* of a copy, while the cluster is unavailable */
 };
 bool sql_once_run(const struct sql_once *o, const struct sql_select *select, struct sql_error *e);
 /* False if it reads only the pseudo columns of one source. */

@@ -217,7 +217,7 @@ struct once_database *once_database(struct once_query *q)
 
     if (d->connection || d->has_failed)
         return d;
-    once_database_open(d, NULL, SORTS_KIB / MAX(1, q->n_sorts));
+    once_database_open(d, SORTS_KIB / MAX(1, q->n_sorts));
     if (!d->has_failed && once_database_check(d, once_register_inputs(d->connection)))
         sqlite3_progress_handler(d->connection, INSTRUCTIONS_PER_TICK, on_progress, q);
     return d;

@@ -4,6 +4,7 @@
  *         changed starts again only when its old worker has ended. Neither the catalog nor a file accepts two queries with one state topic. */
 #include "base/check.h"
 #include "base/text/text.h"
+#include "sql/once/cache.h"
 #include "sql/service/members.h"
 #include "sql/service/worker.h"
 #include <dirent.h>
@@ -150,6 +151,20 @@ static void sweep_files(struct sql_service *s)
 
 /* ---- rounds ---- */
 
+static bool read_catalog(struct sql_service *s, struct sql_error *e)
+{
+    const struct sql_catalog_image *image = get_image(s);
+    struct sql_sources sources = {0};
+
+    sql_table_cache_await_catalog(s->place.options.table_cache);
+    if (!sql_catalog_refresh(s->catalog, e))
+        return false;
+    for (int i = 0; i < image->sources.n; i++)
+        *vector_add(&s->scratch, &sources) = image->sources.v[i].source;
+    sql_table_cache_set_catalog(s->place.options.table_cache, image->version, &sources);
+    return true;
+}
+
 static bool stay_in_group(struct sql_service *s, struct sql_error *e)
 {
     if (!s->membership && sql_reports_create_topic(s->cluster, &s->scratch, s->place.options.service_id, e))
@@ -168,7 +183,7 @@ static bool run_round(struct sql_service *s, struct sql_error *e)
     struct sql_servers members;
 
     arena_reset(&s->scratch);
-    if (s->catalog && !sql_catalog_refresh(s->catalog, e))
+    if (s->catalog && !read_catalog(s, e))
         return false;
     if (s->self.is_prompt && !s->membership && get_image(s)->queries.n == 0)
         return true; /* a prompt that only reads creates nothing */

@@ -7,14 +7,16 @@
  *         several at once.
  * Always: results are exact even while two members believe that a query is theirs, because its store has only one writer. */
 #pragma once
+#include "sql/once/query.h"
 #include "sql/running/definition.h"
 
 /* All that the options point to must outlive the service. */
 struct sql_service_options {
     const char *service_id;
-    const char *name;      /* of this process, for people: "host:8088" */
-    const char *state_dir; /* NULL: temporary files */
-    bool is_prompt;        /* it gets queries only while no server lives */
+    const char *name;                    /* of this process, for people: "host:8088" */
+    const char *state_dir;               /* NULL: temporary files */
+    struct sql_table_cache *table_cache; /* the service tells it about the catalog; NULL: none */
+    bool is_prompt;                      /* it gets queries only while no server lives */
     /* The queries of a file, which it shares with the servers that have the same ones. NULL: those of the catalog. */
     const struct sql_definition *const *definitions;
     int n_definitions;

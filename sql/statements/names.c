@@ -1,11 +1,12 @@
 /* Finds the stream, table or topic that a name means. No message names a topic that the caller may not describe. */
 #include "base/containers/list.h"
 #include "base/text/text.h"
+#include "sql/once/cache.h"
 #include "sql/running/processing_log.h"
 #include "sql/statements/session.h"
 #include "sql/syntax/parse.h"
 
-enum { SOURCES_MAX = 100 }; /* each may cost a sample */
+enum { CATALOG_WAIT_MS = 2000, SOURCES_MAX = 100 }; /* each may cost a sample */
 
 /* ---- topics ---- */
 
@@ -99,11 +100,36 @@ const char *sql_find_topic(struct sql_run *r, struct sql_name name)
 
 /* ---- sources ---- */
 
-static bool may_be_stale(const struct sql_run *r)
+static bool is_once_on_server(const struct sql_run *r)
 {
     return r->session->options.is_server && r->statement->kind == SQL_STATEMENT_QUERY &&
-           r->statement->query->emit == SQL_EMIT_NONE &&
-           sql_cluster_monotonic_ms(r->cluster) < r->session->fresh_until_ms;
+           r->statement->query->emit == SQL_EMIT_NONE;
+}
+
+/* A pull query doesn't wait for a catalog that is unavailable: it gets the table that the server knows, and its copy decides on the rest.
+ * *recalled stays NULL if the session's catalog is new enough. */
+static bool refresh_or_recall(struct sql_run *r, const char *name, const struct sql_source **recalled)
+{
+    bool is_late;
+
+    if (!is_once_on_server(r))
+        return sql_refresh(r);
+    if (sql_cluster_monotonic_ms(r->cluster) < r->session->fresh_until_ms &&
+        sql_catalog_find_source(r->session->catalog, name))
+        return true;
+
+    const struct sql_source *known =
+        sql_table_cache_recall(r->session->options.table_cache, r->arena, name, &is_late);
+
+    if (!known)
+        return sql_refresh(r);
+    sql_cluster_limit_waiting(r->cluster, CATALOG_WAIT_MS);
+
+    const bool is_fresh = !is_late && sql_refresh(r);
+
+    sql_cluster_limit_waiting(r->cluster, 0);
+    *recalled = is_fresh ? NULL : known;
+    return is_fresh || is_late || r->e->retriable;
 }
 
 static bool declare_processing_log(struct sql_run *r, struct sql_stored_source *out)
@@ -121,16 +147,18 @@ static bool declare_processing_log(struct sql_run *r, struct sql_stored_source *
 
 bool sql_find_declared(struct sql_run *r, const char *name, struct sql_stored_source *out)
 {
-    if (!(may_be_stale(r) && sql_catalog_find_source(r->session->catalog, name)) && !sql_refresh(r))
+    *out = (struct sql_stored_source){.text = ""};
+    if (!refresh_or_recall(r, name, &out->source))
         return false;
+    if (out->source)
+        return true;
 
     const struct sql_stored_source *stored = sql_catalog_find_source(r->session->catalog, name);
 
-    *out = stored ? *stored : (struct sql_stored_source){.text = ""};
-    if (stored)
-        out->source = sql_source_copy(r->arena, stored->source);
-    else if (strcmp(name, SQL_PROCESSING_LOG_STREAM) == 0)
-        return declare_processing_log(r, out);
+    if (!stored)
+        return strcmp(name, SQL_PROCESSING_LOG_STREAM) != 0 || declare_processing_log(r, out);
+    *out = *stored;
+    out->source = sql_source_copy(r->arena, stored->source);
     return true;
 }
 

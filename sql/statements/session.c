@@ -24,7 +24,9 @@ struct sql_once sql_once_of(struct sql_run *r)
                              .output = r->output,
                              .cache = r->session->options.table_cache,
                              .before_scan = r->session->options.before_scan,
-                             .user = r->session->options.user};
+                             .user = r->session->options.user,
+                             .accepts_old_rows =
+                                 strcmp(properties_get(&r->settings, SQL_OLD_ROWS) ?: "", "true") == 0};
 }
 
 void sql_open_context(struct sql_run *r, struct sql_context *context)

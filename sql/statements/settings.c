@@ -2,6 +2,7 @@
 #include "sql/statements/settings.h"
 #include "base/text/text.h"
 #include "metadata/topic_name.h"
+#include "sql/once/query.h"
 #include "sql/syntax/parse.h"
 #include <fnmatch.h>
 
@@ -20,6 +21,7 @@ static const struct setting {
     {"ksql.persistence.default.format.key", "KAFKA", CHOICE, "NONE, " FORMATS},
     {"ksql.persistence.default.format.value", "", CHOICE, FORMATS},
     {"ksql.persistence.wrap.single.values", "", CHOICE, "true, false"},
+    {SQL_OLD_ROWS, "false", CHOICE, "true, false"},
     {"ksql.variable.substitution.enable", "true", CHOICE, "true, false"},
     {0},
 };

@@ -231,6 +231,7 @@ static void run_service(struct server *s)
         .service_id = o->service_id,
         .name = arena_printf(&s->tool->arena, "%s:%d", machine, s->at.port),
         .state_dir = o->state_dir,
+        .table_cache = s->routes.shared.engine.table_cache,
         .definitions = o->definitions,
         .n_definitions = o->n_definitions,
         .user = s,
@@ -251,10 +252,14 @@ static void run_service(struct server *s)
 static void serve(struct server *s)
 {
     struct tool *t = s->tool;
+    const struct sql_server_options *o = s->options;
     struct sql_shared *shared = &s->routes.shared;
 
     shared->commands = sql_commands_new(shared->heap);
-    shared->engine.table_cache = sql_table_cache_new(shared->heap, shared->cluster, s->options->state_dir);
+    if (!s->routes.is_headless)
+        shared->engine.table_cache = sql_table_cache_new(
+            shared->heap, shared->cluster,
+            o->state_dir ? arena_printf(&t->arena, "%s/tables-%s", o->state_dir, o->service_id) : NULL);
     s->routes.workers = sql_workers_new(t->io, t->net, shared);
     s->routes.logins = shared->has_logins ? sql_logins_new(&t->options) : NULL;
     const struct http_options http = sql_routes_http_options(&s->routes, t->pool);

@@ -92,6 +92,11 @@ int64_t sql_cluster_quota_wait_ms(struct sql_cluster *handle)
     return handle->has_payer && c->over_quota_until_ms > c->now_ms ? c->over_quota_until_ms - c->now_ms : 0;
 }
 
+/* No call waits. */
+void sql_cluster_limit_waiting(struct sql_cluster *c, int limit_ms)
+{
+}
+
 int64_t sql_cluster_wall_ms(struct sql_cluster *handle)
 {
     MEMORY_LOCK(c, handle);

@@ -35,7 +35,7 @@ struct sql_cluster *sql_cluster_open(struct console *console)
     sql_configure_sqlite();
     c->console = console;
     bytes_init(&c->brokers, console->heap);
-    c->timeout_us = (console->api_timeout_ms ? console->api_timeout_ms : TIMEOUT_MS) * 1000;
+    sql_cluster_limit_waiting(c, 0);
     c->arrivals = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     if (c->arrivals < 0) {
         console_fail(console, "the client can't start: %s", strerror(errno));
@@ -123,6 +123,13 @@ void sql_cluster_set_interrupted(struct sql_cluster *c, bool is_interrupted)
 {
     c->is_interrupted = is_interrupted;
     (void)eventfd_write(c->arrivals, 1);
+}
+
+void sql_cluster_limit_waiting(struct sql_cluster *c, int limit_ms)
+{
+    const int64_t usual_ms = c->console->api_timeout_ms ?: TIMEOUT_MS;
+
+    c->timeout_us = (limit_ms > 0 && limit_ms < usual_ms ? limit_ms : usual_ms) * 1000;
 }
 
 uint64_t sql_cluster_random(struct sql_cluster *c)

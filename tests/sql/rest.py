@@ -62,9 +62,9 @@ class Caller:
         return response.json[1:]
 
     def rows_of_copy(self, sql):
-        """Runs a pull query twice, and checks that the server keeps its copy. It would replace the file of one that has failed."""
+        """Runs a pull query twice, and checks that the server keeps its copy. It would close the file of one that has failed."""
         def pull():
-            return self.rows(sql), set(re.findall(r"/state/table-\S+", run("ls", "-l", f"/proc/{self.server.pid}/fd", code=None).stdout))
+            return self.rows(sql), set(re.findall(r"/state/tables-\S+\.db", run("ls", "-l", f"/proc/{self.server.pid}/fd", code=None).stdout))
 
         (_, before), (rows, after) = pull(), pull()
         assert after and after <= before

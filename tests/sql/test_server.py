@@ -155,8 +155,34 @@ def test_a_new_server_keeps_a_copy_of_a_table_for_pull_queries(broker, topic, tm
     server = Server(tmp_path, broker, "--service-id", "copies")
     declare(Caller(server), topic, "TABLE", "PRIMARY KEY")
     assert Caller(server).rows(f"SELECT * FROM {topic} WHERE k = 'a';") == []
-    assert f"{tmp_path}/state/table-" in run("ls", "-l", f"/proc/{server.pid}/fd", code=None).stdout
+    assert len(list(tmp_path.glob("state/tables-copies/*.db"))) == 1
+    Caller(server).ksql(f"DROP TABLE {topic};")
+    until("its file is gone", lambda: not list(tmp_path.glob("state/tables-copies/*")))
     server.stop()
+
+
+def test_a_copy_outlasts_a_kill_and_has_old_rows_on_request(program, topic, tmp_path):
+    node = program.node(tmp_path / "node").start()
+    create_topic(node, topic, [Record({"n": 1}, "a"), Record({"n": 2}, "b")])
+    server = Server(tmp_path / "server", node)
+    declare(Caller(server), topic, "TABLE", "PRIMARY KEY")
+    pull = f"SELECT n FROM {topic} WHERE k IN ('a', 'b');"
+    assert Caller(server).rows(pull) == [[1], [2]]
+    server.kill()
+    [file] = tmp_path.glob("server/state/tables-*/*.db")
+    os.link(file, tmp_path / "first.db")
+    produce(node, topic, [Record({"n": 3}, "a")])
+    server = Server(tmp_path / "server", node)
+    api = Caller(server)
+    assert api.rows(pull) == [[3], [2]] and file.samefile(tmp_path / "first.db")
+
+    until("it has read the catalog", lambda: api.call("/healthcheck").json["isHealthy"])
+    node.kill()
+    until("it offers old rows", lambda: "standby.reads" in api.call("/query-stream", {"sql": pull}).text)
+    assert api.call("/query-stream", {"sql": pull}).status == 503
+    old = api.call("/query-stream", {"sql": pull, "properties": {"ksql.query.pull.enable.standby.reads": True}}, "-H", "Accept: application/json").json
+    assert old[1:] == [[3], [2]] and "are as they were" in old[0]["warning"]
+    server.kill()
 
 
 def test_a_copy_ends_with_its_topic(program, topic, tmp_path):

@@ -24,6 +24,7 @@ from sites import one_node
 PARTITIONS, SIZE, LIVE_PER_S = 6, 200, 200
 SECONDS, RECORDS = 20, 5_000_000  # of a turn at full scale
 COUNTED, COUNTED_KEYS, TABLE_KEYS = 1_000_000, 10_000, 100_000
+RESTARTED_KEYS = 1_000_000
 
 
 def order(number):
@@ -183,6 +184,34 @@ def pull_query(site):
     server.stop()
 
 
+def first_pull(site):
+    """The table grows to its size in the first turn. Each turn changes a hundredth of its keys while the server is stopped."""
+    port, built = free_port(), {}
+    site.create("users", PARTITIONS, {"cleanup.policy": "compact"})
+    run(*sql_command(site, "CREATE TABLE users (k STRING PRIMARY KEY, id BIGINT, status STRING) WITH (kafka_topic='users', value_format='JSON')"))
+    server = Process(systems.new_directory("sql-restart"), [WEIR, "sql", "server", "--bootstrap-server", site.bootstrap, "--port", port, "--state-dir", "state"])
+
+    def start_and_ask(key):
+        began, connection = time.monotonic(), http.client.HTTPConnection("127.0.0.1", port)
+        server.start()
+        until("the server listens", lambda: connection.connect() is None, ignore=OSError)
+        connection.request("POST", "/query-stream", json.dumps({"sql": f"SELECT id FROM users WHERE k = '{key}';"}).encode())
+        assert connection.getresponse().read().split()[-1] == b"[%d]" % key
+        seconds = time.monotonic() - began
+        server.stop()
+        return seconds
+
+    def turn(seconds):
+        keys = int(RESTARTED_KEYS * seconds / SECONDS)
+        if keys > built.get("keys", 0):
+            write_orders(site, "users", keys, keys)
+            built.update(keys=keys, seconds=start_and_ask(keys - 1))
+        write_orders(site, "users", keys // 100, keys)
+        return {"s": start_and_ask(keys - 1), "build_s": built["seconds"]}
+
+    yield turn
+
+
 def row(name, what, work, *figures):
     return Row(name, what, work, list(figures), site=one_node, seconds=SECONDS, cost=None, systems=("weir",), published=False)
 
@@ -196,4 +225,6 @@ ROWS = [
         Figure("memory", "times", "compared with Kafka Streams", Target(0.1))),
     row("sql_pull", "a pull query by key, in a table of 100,000", pull_query, Figure("ms", "ms", "median"),
         Figure("p99_ms", "ms", "99th percentile", Target(5))),
+    row("sql_pull_restart", "the first pull query of a server, in a table of a million keys", first_pull,
+        Figure("s", "s", "from a restart to the row, with 1 % of the keys changed", Target(2)), Figure("build_s", "s", "the same without a file")),
 ]

@@ -79,15 +79,9 @@ static bool send_record(struct sql_reporter *r, const struct sql_record *record)
            sql_writer_send(r->writer, sql_report_topic(&r->scratch, r->service_id), record, &ignored);
 }
 
-void sql_reporter_send(struct sql_reporter *r, const char *state_topic, const struct sql_report *report)
+void sql_reporter_send_record(struct sql_reporter *r, const char *key, struct slice value)
 {
-    struct bytes value = {.heap = r->scratch.heap};
-
-    if (report)
-        sql_report_save(&value, report);
-
-    const struct sql_record record = {
-        .timestamp = -1, .key = SLICE(state_topic), .value = bytes_slice(&value)};
+    const struct sql_record record = {.timestamp = -1, .key = SLICE(key), .value = value};
 
     pthread_mutex_lock(&r->lock);
     if (sql_cluster_monotonic_ms(r->cluster) >= r->retry_ms && !send_record(r, &record)) {
@@ -96,5 +90,14 @@ void sql_reporter_send(struct sql_reporter *r, const char *state_topic, const st
         r->retry_ms = sql_cluster_monotonic_ms(r->cluster) + SQL_REPORT_INTERVAL_MS;
     }
     pthread_mutex_unlock(&r->lock);
+}
+
+void sql_reporter_send(struct sql_reporter *r, const char *state_topic, const struct sql_report *report)
+{
+    struct bytes value = {.heap = r->scratch.heap};
+
+    if (report)
+        sql_report_save(&value, report);
+    sql_reporter_send_record(r, state_topic, bytes_slice(&value));
     bytes_drop(&value);
 }

@@ -15,3 +15,5 @@ struct sql_reporter *sql_reporter_new(struct heap *heap, struct sql_cluster *c, 
 void sql_reporter_drop(struct sql_reporter *r);
 /* Doesn't wait for the broker, and loses the report after an error. `report` NULL: the query is gone. */
 void sql_reporter_send(struct sql_reporter *r, const char *state_topic, const struct sql_report *report);
+/* The same, for a record that is no report. Its key begins with '#'. */
+void sql_reporter_send_record(struct sql_reporter *r, const char *key, struct slice value);

@@ -1,5 +1,5 @@
-/* The members of a service's group, and which of them runs which query. The group only says who is a member. Each member derives the same
- * assignment from that list, so a new query needs no rebalance. */
+/* The members of a service's group. The group only says who is a member, and assignment.h which of them runs which query. So a new query
+ * needs no rebalance. */
 #pragma once
 #include "sql/service/status.h"
 
@@ -9,7 +9,5 @@ bool sql_members_list(struct sql_cluster *c, struct arena *a, const char *group,
                       struct sql_error *e);
 bool sql_members_have(const struct sql_servers *members, struct slice id);
 
-/* Returns the member of each query, as an index; -1 if there are no members. Their numbers of queries differ by at most one, and few queries
- * move when one of the lists changes. Prompts get none while a server lives. The order of the members doesn't matter. */
-int *sql_members_assign(struct arena *a, const struct sql_servers *members, const char *const *queries,
-                        int n);
+const char *sql_member_new_id(struct arena *a, uint64_t random);
+bool sql_member_is_sticky(const char *id); /* false: its release doesn't know the last assignment */

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/text/text.h"
 #include "sql/once/cache.h"
+#include "sql/service/board.h"
 #include "sql/service/members.h"
 #include "sql/service/worker.h"
 #include <dirent.h>
@@ -24,6 +25,7 @@ struct sql_service {
     struct sql_server self;
     const char *group, *member_name, *subscribed_topic;
     struct sql_membership *membership;
+    struct sql_board *board;
     struct sql_catalog *catalog; /* NULL: it has the queries of a file */
     struct sql_catalog_image file;
     int64_t swept_version;
@@ -46,7 +48,8 @@ static int find_query(const struct sql_catalog_image *image, struct slice state_
 /* ---- workers ---- */
 
 /* Returns a flag for each query. */
-static bool *find_own_queries(struct sql_service *s, const struct sql_servers *members)
+static bool *find_own_queries(struct sql_service *s, const struct sql_assignment *last,
+                              const struct sql_servers *members)
 {
     const struct sql_catalog_image *image = get_image(s);
     const int n = image->queries.n;
@@ -56,10 +59,11 @@ static bool *find_own_queries(struct sql_service *s, const struct sql_servers *m
     for (int i = 0; i < n; i++)
         names[i] = image->queries.v[i].definition->state_topic;
 
-    const int *owners = sql_members_assign(&s->scratch, members, names, n);
+    const struct sql_assignment next = sql_assign_queries(&s->scratch, last, members, names, n);
 
-    for (int i = 0; i < n; i++)
-        is_own[i] = owners[i] >= 0 && strcmp(members->v[owners[i]].id, s->self.id) == 0;
+    for (int i = 0; i < next.placements.n; i++)
+        is_own[i] = strcmp(next.placements.v[i].member, s->self.id) == 0;
+    sql_board_post(s->board, s->self.id, &next);
     return is_own;
 }
 
@@ -180,6 +184,7 @@ static bool stay_in_group(struct sql_service *s, struct sql_error *e)
 static bool run_round(struct sql_service *s, struct sql_error *e)
 {
     const int64_t began_ms = sql_cluster_monotonic_ms(s->cluster);
+    struct sql_assignment last;
     struct sql_servers members;
 
     arena_reset(&s->scratch);
@@ -187,10 +192,11 @@ static bool run_round(struct sql_service *s, struct sql_error *e)
         return false;
     if (s->self.is_prompt && !s->membership && get_image(s)->queries.n == 0)
         return true; /* a prompt that only reads creates nothing */
-    if (!stay_in_group(s, e) || !sql_members_list(s->cluster, &s->scratch, s->group, &members, e))
+    if (!stay_in_group(s, e) || !sql_board_read(s->board, &s->scratch, &last, e) ||
+        !sql_members_list(s->cluster, &s->scratch, s->group, &members, e))
         return false;
 
-    bool *is_own = find_own_queries(s, &members);
+    bool *is_own = find_own_queries(s, &last, &members);
 
     stop_other_workers(s, is_own);
     sweep_files(s);
@@ -251,6 +257,7 @@ static void use_catalog(struct sql_service *s, const struct sql_service_options 
 
 static void free_service(struct sql_service *s)
 {
+    sql_board_drop(s->board);
     sql_reporter_drop(s->place.reporter);
     sql_catalog_drop(s->catalog);
     sql_cluster_close_fork(s->reporter_cluster);
@@ -273,8 +280,7 @@ struct sql_service *sql_service_start(struct heap *heap, struct sql_cluster *clu
     s->place =
         (struct sql_workplace){heap, cluster, *options,
                                .reporter = sql_reporter_new(heap, s->reporter_cluster, options->service_id)};
-    s->self = (struct sql_server){options->name,
-                                  arena_printf(&s->arena, "%016" PRIx64, sql_cluster_random(cluster)),
+    s->self = (struct sql_server){options->name, sql_member_new_id(&s->arena, sql_cluster_random(cluster)),
                                   options->is_prompt};
     s->member_name = sql_member_name(&s->arena, &s->self);
     s->group = sql_members_group(&s->arena, options->service_id);
@@ -283,6 +289,7 @@ struct sql_service *sql_service_start(struct heap *heap, struct sql_cluster *clu
         use_file(s, options);
     else
         use_catalog(s, options);
+    s->board = sql_board_new(heap, s->cluster, s->place.reporter, options->service_id, s->group);
 
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);

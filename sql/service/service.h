@@ -1,6 +1,6 @@
 /* This process's share of the persistent queries of a service id.
  *
- * The members of a consumer group share the queries evenly, and take over those of a member that leaves or dies. Each query runs on a thread
+ * The members of a consumer group share the queries (assignment.h), and take over those of a member that leaves or dies. Each query runs on a thread
  * of its own, and is tried again after any error.
  *
  * Loop:   any one thread starts and stops a service. Its own threads use forks of the cluster, block all signals, and call the hooks, also

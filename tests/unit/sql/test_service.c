@@ -1,6 +1,6 @@
 /* Services on real threads, with a cluster in memory. tests/sql/test_service.py kills real servers. */
-#include "sql/service/members.h"
 #include "sql/service/service.h"
+#include "sql/service/status.h"
 #include "tests/unit/sql/sql_world.h"
 #include <glob.h>
 
@@ -120,6 +120,32 @@ TEST(sql_service, queries_follow_the_members)
     sql_service_stop(prompt);
     CHECK_EQ(count(&w, SQL_QUERY_WAITING, "", 3, 0), QUERIES);
     check_results(&w, "1; 2; 3");
+    world_drop(&w);
+}
+
+static bool has_assigned(struct world *w, const char *server)
+{
+    return strstr(sql_world_run(w->sql, "SELECT rowvalue_text FROM latest('_weir-sql-default_-status') WHERE "
+                                        "rowkey_text LIKE '#assignment %'"),
+                  arena_printf(&w->arena, "\"%s\"]", server));
+}
+
+/* Both queries of one server are dropped. The other server keeps its two, and the next two queries fill the empty server. */
+TEST(sql_service, drop_and_create_move_no_other_query)
+{
+    struct world w;
+
+    world_init(&w);
+    struct sql_service *a = start(&w, "a", NULL);
+    AWAIT(&w, has_assigned(&w, "a"));
+    struct sql_service *b = start(&w, "b", NULL);
+    AWAIT(&w, has_assigned(&w, "b"));
+    run(&w, "TERMINATE CSAS_Q0_1; TERMINATE CSAS_Q1_2");
+    run(&w, "SET 'auto.offset.reset' = 'latest'; CREATE STREAM x AS SELECT v FROM s; CREATE STREAM y AS "
+            "SELECT v FROM s");
+    AWAIT(&w, count(&w, SQL_QUERY_RUNNING, "a", 0, 0) == 2 && count(&w, SQL_QUERY_RUNNING, "b", 1, 0) == 2);
+    sql_service_stop(a);
+    sql_service_stop(b);
     world_drop(&w);
 }
 
@@ -326,27 +352,4 @@ TEST(sql_service, terminated_query_leaves_nothing)
     CHECK(sql_status_read(w.cluster, &w.arena, SQL_DEFAULT_SERVICE_ID, &reports, &w.sql->error));
     CHECK_EQ(reports.n, 0);
     world_drop(&w);
-}
-
-/* Members of different releases must derive this assignment, in whichever order the group lists them. */
-TEST(sql_service, assignment_is_even_and_fixed)
-{
-    static const char *const queries[] = {"1", "2", "3", "4", "5", "6", "7"};
-    struct sql_server servers[] = {
-        {"a", "1", false}, {"p", "2", true}, {"b", "3", false}, {"c", "4", false}, {"a", "1", false}};
-    struct heap *heap = heap_new(false);
-    struct arena a;
-
-    arena_init(&a, heap, SIZE_MAX);
-    for (int first = 0; first < 2; first++) {
-        const int *owners =
-            sql_members_assign(&a, &(struct sql_servers){.v = servers + first, .n = 4}, queries, 7);
-        char names[8] = "";
-
-        for (int i = 0; i < 7; i++)
-            names[i] = servers[first + owners[i]].name[0];
-        CHECK_STR(names, "caaccbb");
-    }
-    arena_drop(&a);
-    heap_drop(heap);
 }

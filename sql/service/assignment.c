@@ -1,0 +1,240 @@
+/* The stored form is JSON (version 1):
+ *
+ *   {"version":1, "members":[id], "queries":[[query, id, home]]} */
+#include "sql/service/assignment.h"
+#include "base/check.h"
+#include "base/compression/codec.h"
+#include "base/text/json_doc.h"
+#include "base/text/text.h"
+#include "sql/service/members.h"
+#include <stdlib.h>
+
+enum { VERSION = 1 };
+
+struct seat {
+    const struct sql_server *server;
+    bool has_joined; /* since the last assignment */
+    int load;
+};
+
+struct plan {
+    VECTOR(struct seat) seats; /* sorted by id */
+    struct sql_placement *placements;
+    struct seat **owners; /* for each query; NULL: none yet */
+    int n;
+};
+
+static void place_query(struct plan *p, int query, struct seat *seat)
+{
+    struct sql_placement *placement = &p->placements[query];
+    struct seat *old = p->owners[query];
+
+    if (!placement->home || (old && strcmp(placement->home, old->server->name) == 0))
+        placement->home = seat->server->name;
+    if (old)
+        old->load--;
+    seat->load++;
+    p->owners[query] = seat;
+    placement->member = seat->server->id;
+}
+
+/* ---- the rule of weir 0.3.0 ---- */
+
+/* Rendezvous hashing. */
+static bool prefers(const char *query, const struct sql_server *x, const struct sql_server *y)
+{
+    const uint64_t seed = xxh3_64(SLICE(query));
+    const uint64_t of_x = map_hash(seed, SLICE(x->name)), of_y = map_hash(seed, SLICE(y->name));
+
+    return of_x != of_y ? of_x > of_y : strcmp(x->id, y->id) > 0;
+}
+
+static void assign_by_hash(struct plan *p)
+{
+    const int share = p->n / p->seats.n;
+    int extras = p->n % p->seats.n; /* so many members get one more */
+
+    for (int i = 0; i < p->n; i++) {
+        struct seat *best = NULL;
+
+        for (struct seat *s = p->seats.v; s < p->seats.v + p->seats.n; s++)
+            if (s->load < share + (extras > 0) &&
+                (!best || prefers(p->placements[i].query, s->server, best->server)))
+                best = s;
+        place_query(p, i, best);
+        extras -= best->load > share;
+    }
+}
+
+/* ---- the sticky rule ---- */
+
+static bool is_named(const struct seat *s, const char *name)
+{
+    return name && strcmp(s->server->name, name) == 0;
+}
+
+static void keep_places(struct plan *p, struct heap *heap, const struct sql_assignment *last)
+{
+    struct map by_query;
+
+    map_init(&by_query, heap, 0);
+    for (int i = 0; i < last->placements.n; i++)
+        map_put(&by_query, SLICE(last->placements.v[i].query), &last->placements.v[i]);
+    for (int i = 0; i < p->n; i++) {
+        const struct sql_placement *old = map_get(&by_query, SLICE(p->placements[i].query));
+
+        p->placements[i].home = old ? old->home : NULL;
+        for (struct seat *s = p->seats.v; old && s < p->seats.v + p->seats.n; s++)
+            if (strcmp(s->server->id, old->member) == 0)
+                place_query(p, i, s);
+    }
+    map_drop(&by_query);
+}
+
+/* Invariant 2. With `only_at_home` it places the queries whose home has just joined. */
+static void place_others(struct plan *p, bool only_at_home)
+{
+    for (int i = 0; i < p->n; i++) {
+        const char *home = p->placements[i].home;
+        struct seat *best = NULL;
+
+        for (struct seat *s = p->seats.v; !p->owners[i] && s < p->seats.v + p->seats.n; s++)
+            if ((!only_at_home || (s->has_joined && is_named(s, home))) &&
+                (!best || s->load < best->load || (s->load == best->load && is_named(s, home))))
+                best = s;
+        if (best)
+            place_query(p, i, best);
+    }
+}
+
+/* A killed server stays in the group for some seconds beside its next process. That process then disturbs no other server. */
+static const char *find_shared_name(const struct plan *p, const struct seat *taker)
+{
+    for (const struct seat *s = p->seats.v; s < p->seats.v + p->seats.n; s++)
+        if (!s->has_joined && is_named(s, taker->server->name))
+            return s->server->name;
+    return NULL;
+}
+
+/* Invariant 3. False: it has enough. */
+static bool take_query(struct plan *p, struct seat *taker)
+{
+    const char *shared_name = find_shared_name(p, taker);
+    int best = -1, best_rank = 0;
+
+    for (int i = 0; i < p->n; i++) {
+        const struct seat *giver = p->owners[i];
+        const char *home = p->placements[i].home;
+        const int rank = 3 * giver->load + (is_named(taker, home) ? 2 : !is_named(giver, home));
+
+        if (giver->load > taker->load + 1 && (!shared_name || is_named(giver, shared_name)) &&
+            rank >= best_rank) {
+            best = i;
+            best_rank = rank;
+        }
+    }
+    if (best >= 0)
+        place_query(p, best, taker);
+    return best >= 0;
+}
+
+static void assign_sticky(struct plan *p, struct heap *heap, const struct sql_assignment *last)
+{
+    keep_places(p, heap, last);
+    place_others(p, true);
+    place_others(p, false);
+    for (bool has_moved = true; has_moved;) {
+        has_moved = false;
+        for (struct seat *s = p->seats.v; s < p->seats.v + p->seats.n; s++)
+            has_moved |= s->has_joined && take_query(p, s);
+    }
+}
+
+/* ---- assigning ---- */
+
+static int compare_seats(const void *x, const void *y)
+{
+    return strcmp(((const struct seat *)x)->server->id, ((const struct seat *)y)->server->id);
+}
+
+/* Invariant 4. */
+static void add_seats(struct plan *p, struct arena *a, const struct sql_assignment *last,
+                      const struct sql_servers *members)
+{
+    for (int is_prompt = 0; is_prompt <= 1 && p->seats.n == 0; is_prompt++)
+        for (int i = 0; i < members->n; i++)
+            if (members->v[i].is_prompt == is_prompt)
+                *vector_add(a, &p->seats) = (struct seat){.server = &members->v[i], .has_joined = true};
+    for (struct seat *s = p->seats.v; s < p->seats.v + p->seats.n; s++)
+        for (int i = 0; i < last->members.n; i++)
+            s->has_joined &= strcmp(last->members.v[i], s->server->id) != 0;
+}
+
+struct sql_assignment sql_assign_queries(struct arena *a, const struct sql_assignment *last,
+                                         const struct sql_servers *members, const char *const *queries, int n)
+{
+    struct plan p = {.placements = arena_alloc(a, n * sizeof(*p.placements)),
+                     .owners = arena_alloc(a, n * sizeof(*p.owners)),
+                     .n = n};
+    struct sql_assignment next = {0};
+    bool is_sticky = true;
+
+    if (members->n == 0)
+        return next;
+    add_seats(&p, a, last, members);
+    qsort(p.seats.v, p.seats.n, sizeof(*p.seats.v), compare_seats);
+    for (int i = 0; i < p.seats.n; i++) {
+        *vector_add(a, &next.members) = p.seats.v[i].server->id;
+        is_sticky &= sql_member_is_sticky(p.seats.v[i].server->id);
+    }
+    for (int i = 0; i < n; i++)
+        p.placements[i].query = queries[i];
+    if (is_sticky)
+        assign_sticky(&p, a->heap, last);
+    else
+        assign_by_hash(&p);
+    for (int i = 0; i < n; i++) {
+        ASSERT(p.placements[i].member && p.placements[i].home);
+        *vector_add(a, &next.placements) = p.placements[i];
+    }
+    return next;
+}
+
+/* ---- the stored form ---- */
+
+void sql_assignment_save(struct bytes *out, const struct sql_assignment *assignment)
+{
+    struct json j = {.out = out};
+
+    json_open(&j, NULL, '{');
+    json_int(&j, "version", VERSION);
+    json_open(&j, "members", '[');
+    for (int i = 0; i < assignment->members.n; i++)
+        json_str(&j, NULL, assignment->members.v[i]);
+    json_close(&j, ']');
+    json_open(&j, "queries", '[');
+    for (int i = 0; i < assignment->placements.n; i++) {
+        json_open(&j, NULL, '[');
+        json_str(&j, NULL, assignment->placements.v[i].query);
+        json_str(&j, NULL, assignment->placements.v[i].member);
+        json_str(&j, NULL, assignment->placements.v[i].home);
+        json_close(&j, ']');
+    }
+    json_close(&j, ']');
+    json_close(&j, '}');
+}
+
+struct sql_assignment sql_assignment_load(struct arena *a, struct slice saved)
+{
+    const struct doc *all = doc_parse(a, saved, NULL, NULL), *item;
+    struct sql_assignment out = {0};
+
+    if (doc_int_or_zero(doc_get(all, "version")) != VERSION)
+        return out;
+    for (int i = 0; (item = doc_at(doc_get(all, "members"), i)); i++)
+        *vector_add(a, &out.members) = doc_str(item) ?: "";
+    for (int i = 0; (item = doc_at(doc_get(all, "queries"), i)); i++)
+        *vector_add(a, &out.placements) = (struct sql_placement){
+            doc_str(doc_at(item, 0)) ?: "", doc_str(doc_at(item, 1)) ?: "", doc_str(doc_at(item, 2))};
+    return out;
+}

@@ -1,0 +1,128 @@
+/* The record's value is as in assignment.c. It is no report, so readers of reports skip it, also those of weir 0.3.0. */
+#include "sql/service/board.h"
+#include "base/text/text.h"
+#include "sql/service/members.h"
+
+enum { WAIT_MS = 100, FIRST_READ_MS = 30000 };
+
+struct sql_board {
+    struct sql_cluster *cluster;
+    struct sql_reporter *reporter;
+    struct arena arena;
+    const char *service_id, *topic, *key;
+    struct sql_reader *reader; /* NULL: not opened yet, or it has failed */
+    struct bytes last;
+    /* The writer builds on its own record before that comes back. After `sent_until_ms` the record counts as lost. */
+    struct bytes sent;
+    int64_t sent_until_ms;
+};
+
+struct sql_board *sql_board_new(struct heap *heap, struct sql_cluster *c, struct sql_reporter *reporter,
+                                const char *service_id, const char *group)
+{
+    struct sql_board *b = heap_alloc(heap, sizeof(*b));
+
+    *b = (struct sql_board){
+        .cluster = c, .reporter = reporter, .service_id = service_id, .last.heap = heap, .sent.heap = heap};
+    arena_init(&b->arena, heap, SIZE_MAX);
+    b->topic = sql_report_topic(&b->arena, service_id);
+    b->key = arena_printf(&b->arena, "#assignment %s", group);
+    return b;
+}
+
+void sql_board_drop(struct sql_board *b)
+{
+    struct heap *heap = b->arena.heap;
+
+    sql_reader_close(b->reader);
+    bytes_drop(&b->last);
+    bytes_drop(&b->sent);
+    arena_drop(&b->arena);
+    heap_free(heap, b);
+}
+
+/* Returns what has ended the records. */
+static enum sql_read take_records(struct sql_board *b, struct sql_error *e)
+{
+    struct sql_record record;
+    enum sql_read read;
+
+    while ((read = sql_reader_next(b->reader, &record, e)) == SQL_READ_RECORD)
+        if (slice_is(record.key, b->key)) {
+            b->last.len = 0;
+            bytes_add(&b->last, record.value.p, record.value.len);
+            if (slice_eq(record.value, bytes_slice(&b->sent)))
+                b->sent_until_ms = 0;
+        }
+    return read;
+}
+
+static bool read_from_start(struct sql_board *b, struct arena *a, struct sql_error *e)
+{
+    const int64_t deadline_ms = sql_cluster_monotonic_ms(b->cluster) + FIRST_READ_MS;
+    struct sql_range range = {.end = SQL_NO_END};
+    enum sql_read read;
+
+    if (!sql_reports_create_topic(b->cluster, a, b->service_id, e) ||
+        !sql_cluster_find_offsets(b->cluster, b->topic, 1, SQL_LOG_START, &range.start, e) ||
+        !(b->reader = sql_reader_open(b->cluster, b->topic, &range, 1, e)))
+        return false;
+    while ((read = take_records(b, e)) == SQL_READ_WAIT) {
+        if (sql_cluster_is_interrupted(b->cluster))
+            return sql_fail_interrupted(e);
+        if (sql_cluster_monotonic_ms(b->cluster) > deadline_ms)
+            return sql_fail(e, "the topic %s can't be read to its end", b->topic);
+        sql_cluster_wait(b->cluster, WAIT_MS);
+    }
+    return read != SQL_READ_FAILED;
+}
+
+static bool read_news(struct sql_board *b, struct sql_error *e)
+{
+    enum sql_read read;
+
+    while ((read = take_records(b, e)) == SQL_READ_CAUGHT_UP)
+        continue;
+    return read != SQL_READ_FAILED;
+}
+
+static struct slice get_newest(const struct sql_board *b)
+{
+    return bytes_slice(sql_cluster_monotonic_ms(b->cluster) < b->sent_until_ms ? &b->sent : &b->last);
+}
+
+bool sql_board_read(struct sql_board *b, struct arena *a, struct sql_assignment *last, struct sql_error *e)
+{
+    if (b->reader ? read_news(b, e) : read_from_start(b, a, e)) {
+        *last = sql_assignment_load(a, get_newest(b));
+        return true;
+    }
+    sql_reader_close(b->reader);
+    b->reader = NULL;
+    return false;
+}
+
+static bool is_writer(const struct sql_assignment *assignment, const char *member_id)
+{
+    for (int i = 0; i < assignment->members.n; i++)
+        if (sql_member_is_sticky(assignment->members.v[i]))
+            return strcmp(assignment->members.v[i], member_id) == 0;
+    return false;
+}
+
+void sql_board_post(struct sql_board *b, const char *member_id, const struct sql_assignment *next)
+{
+    struct bytes text = {.heap = b->arena.heap};
+
+    if (!is_writer(next, member_id))
+        return;
+    sql_assignment_save(&text, next);
+    if (slice_eq(bytes_slice(&text), get_newest(b))) {
+        bytes_drop(&text);
+        return;
+    }
+    sql_reporter_send_record(b->reporter, b->key, bytes_slice(&text));
+    bytes_drop(&b->sent);
+    b->sent = text;
+    b->sent_until_ms = sql_cluster_monotonic_ms(b->cluster) + SQL_REPORT_INTERVAL_MS;
+}

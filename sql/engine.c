@@ -87,7 +87,7 @@ static bool run_nothing(struct sql_run *r)
 static bool run_query(struct sql_run *r)
 {
     const struct sql_select *select = r->statement->query;
-    const struct sql_runner runner = runner_of(r->session, r->output);
+    struct sql_runner runner = runner_of(r->session, r->output);
     const struct sql_once once = sql_once_of(r);
 
     if (!select->emit)
@@ -98,6 +98,8 @@ static bool run_query(struct sql_run *r)
                            "query in another process");
     r->resolver.needs_no_sample =
         select->from.n == 1 && select->from.v[0].kind == SQL_FROM_RECORDS && !sql_select_needs_sample(select);
+    /* As in ksqlDB, a server's default of 'latest' doesn't apply to tables. */
+    runner.hides_old_rows = sql_starts_at_end(&r->session->settings);
     return sql_push_run(&runner, select, &r->resolver, &r->settings, r->e);
 }
 

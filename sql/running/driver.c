@@ -127,7 +127,7 @@ bool sql_driver_open(struct sql_driver *d, struct sql_cache *rows, const struct 
     d->output.goes_on = goes_on;
     d->output.should_pause = d->works_in_parts ? should_pause : NULL;
     d->output.pack_cause = pack_cause;
-    d->output.wants_every_change = d->runner->wants_every_change || (cache && strcmp(cache, "0") == 0);
+    d->output.wants_every_change |= d->runner->wants_every_change || (cache && strcmp(cache, "0") == 0);
     return (d->flow = sql_flow_new(d->plan, rows, &d->output, e)) && load_cause(d, rows, e) &&
            (d->merge = sql_merge_open(d->runner->cluster, d->plan, starts, e));
 }

@@ -1,4 +1,5 @@
 /* Push queries. Their state is in a temporary file, and ends with them. They wait for an unavailable cluster. */
+#include "sql/flow/steps.h"
 #include "sql/running/driver.h"
 #include <inttypes.h>
 
@@ -15,7 +16,9 @@ struct push {
     sqlite3 *db;
     struct sql_cache rows;
     int64_t limit;
-    bool is_live; /* it has caught up once */
+    struct sql_offsets
+        *old_ends; /* for each input: the records before these only build the state. NULL: none do */
+    bool is_live;  /* it has caught up once */
     int64_t flush_due_ms, notice_due_ms;
     struct sql_counts noticed;
     struct sql_error first_misfit, first_failure, first_incomplete; /* since the last notices */
@@ -26,11 +29,20 @@ static bool has_reached_limit(const struct push *p)
     return p->driver.counts.written == p->limit;
 }
 
+static bool is_about_old_record(const struct push *p)
+{
+    const struct sql_merged *cause = p->driver.current;
+    const struct sql_offsets *ends = p->old_ends && cause ? &p->old_ends[cause->arrival.input] : NULL;
+
+    return ends && cause->record->partition < ends->n &&
+           cause->record->offset < ends->v[cause->record->partition];
+}
+
 static bool on_change(struct sql_flow_output *o, const struct sql_change *change, struct sql_error *e)
 {
     struct push *p = (struct push *)o;
 
-    if (!has_reached_limit(p)) {
+    if (!has_reached_limit(p) && !is_about_old_record(p)) {
         p->driver.counts.written++;
         p->output->row(p->output, &(struct sql_row){change->values, change->group, change->is_tombstone});
     }
@@ -129,22 +141,38 @@ static bool run_steps(struct push *p, struct sql_error *e)
     return true;
 }
 
-static bool open_push(struct push *p, const struct properties *settings, struct sql_error *e)
+/* With 'latest', a query skips the old records of streams. A join, a group or a condition needs the old rows of a table, so it reads those. */
+static bool find_starts(struct push *p, const struct properties *settings, struct sql_positions *starts,
+                        struct sql_error *e)
 {
     const struct sql_plan *plan = p->driver.plan;
-    struct sql_positions *starts = arena_alloc(&p->arena, plan->inputs.n * sizeof(*starts));
+    const struct sql_steps *steps = plan->steps;
+    const bool hides_old_rows = steps->reads_table && p->driver.runner->hides_old_rows;
+    const bool skips_table = hides_old_rows && steps->joins.n == 0 && !steps->is_grouped && !steps->where;
+    struct sql_offsets *ends = arena_alloc(&p->arena, plan->inputs.n * sizeof(*ends));
 
-    for (int i = 0; sql_starts_at_end(settings) && i < plan->inputs.n; i++) {
+    for (int i = 0; i < plan->inputs.n; i++) {
         const struct sql_source *source = plan->inputs.v[i].source;
-        struct sql_offsets ends = {0};
+        const bool skips = source->is_table ? skips_table : sql_starts_at_end(settings);
 
-        if (!source->is_table &&
-            !sql_cluster_list_offsets(p->cluster, &p->arena, source->topic, SQL_LAST_STABLE, &ends, e))
+        if ((skips || hides_old_rows) &&
+            !sql_cluster_list_offsets(p->cluster, &p->arena, source->topic, SQL_LAST_STABLE, &ends[i], e))
             return false;
-        for (int k = 0; k < ends.n; k++)
+        for (int k = 0; skips && k < ends[i].n; k++)
             *vector_add(&p->arena, &starts[i]) =
-                (struct sql_position){.next_offset = ends.v[k], .last_offset = -1};
+                (struct sql_position){.next_offset = ends[i].v[k], .last_offset = -1};
     }
+    p->old_ends = hides_old_rows ? ends : NULL;
+    p->driver.output.wants_every_change = hides_old_rows; /* so each change has one record as its cause */
+    return true;
+}
+
+static bool open_push(struct push *p, const struct properties *settings, struct sql_error *e)
+{
+    struct sql_positions *starts = arena_alloc(&p->arena, p->driver.plan->inputs.n * sizeof(*starts));
+
+    if (!find_starts(p, settings, starts, e))
+        return false;
     if (sqlite3_open_v2("", &p->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, NULL) ||
         sqlite3_exec(p->db,
                      "PRAGMA journal_mode = OFF; PRAGMA max_page_count = " STATE_PAGES_MAX

@@ -14,6 +14,7 @@ struct sql_runner {
     const char *service_id;    /* names the processing log */
     const char *state_dir;     /* NULL: temporary files */
     bool wants_every_change;   /* as in flow.h; so does the setting 'cache.max.bytes.buffering' = '0' */
+    bool hides_old_rows;       /* a push query of tables shows only the changes that come after its start */
 };
 
 /* Runs a push query until its LIMIT, an interruption or an error. `settings` are those of SET. */

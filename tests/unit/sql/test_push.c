@@ -73,7 +73,7 @@ static void add_to_stream(struct sql_cluster *c)
     memory_append(c, "s", 0, 30, "k", "3");
 }
 
-/* 'latest' skips the old records of a stream, but not those of a table. */
+/* 'latest' skips the old records of a stream, but not those of the table that it joins. */
 TEST(sql_push, latest_reads_tables_from_their_start)
 {
     struct sql_world *w = world_new(1);
@@ -81,6 +81,48 @@ TEST(sql_push, latest_reads_tables_from_their_start)
     add_pairs(w->cluster);
     w->cluster->on_idle = add_to_stream;
     CHECK_STR(sql_world_run(w, "SET 'auto.offset.reset' = 'latest';" JOIN), "3|2");
+    world_drop(w);
+}
+
+static void change_table(struct sql_cluster *c)
+{
+    c->on_idle = NULL;
+    memory_append(c, "t", 0, 5, "a", "7");
+    memory_append(c, "t", 1, 30, "k", NULL);
+}
+
+static const struct {
+    const char *select, *rows;
+    int records_read;
+} table_changes[] = {
+    {"SELECT * FROM t", "a|7; deleted k|NULL", 2},
+    {"SELECT * FROM t WHERE v < 5", "deleted k|NULL", 4},
+    {"SELECT sum(v) FROM t", "9; 7", 4},
+    {"SELECT t.k, u.v FROM t JOIN t u ON t.k = u.k", "a|7; deleted k|NULL", 8},
+};
+
+/* With 'latest', a query of tables shows only new changes, and those take the old rows into account. A plain one reads no old record. */
+TEST_EACH(sql_push, latest_shows_only_new_changes_of_a_table, table_changes)
+{
+    struct sql_world *w = world_new(1);
+    char text[200];
+
+    add_pairs(w->cluster);
+    w->cluster->on_idle = change_table;
+    snprintf(text, sizeof(text), "SET 'auto.offset.reset' = 'latest'; %s EMIT CHANGES", row->select);
+    CHECK_STR(sql_world_run(w, text), row->rows);
+    CHECK_EQ(memory_find_topic(w->cluster, "t")->records_read, row->records_read);
+    world_drop(w);
+}
+
+/* As in ksqlDB, a client that doesn't ask for 'latest' gets the whole table. */
+TEST(sql_push, server_shows_old_rows_by_default)
+{
+    struct sql_world *w = world_new(1);
+
+    add_pairs(w->cluster);
+    sql_world_restart(w, &(struct sql_options){.is_server = true});
+    CHECK_STR(sql_world_run(w, "SELECT rowval FROM latest('t') EMIT CHANGES"), "1; 2");
     world_drop(w);
 }
 

@@ -197,6 +197,23 @@ static bool plan_partition_by(struct sql_planner *p)
     return true;
 }
 
+static int64_t choose_grace_ms(const struct sql_window *w, const struct sql_select *select)
+{
+    if (w->grace_ms != SQL_UNSET)
+        return w->grace_ms;
+    if (select->emit == SQL_EMIT_FINAL)
+        return 0;
+    return MIN(sql_default_grace_ms(w->size_ms),
+               w->retention_ms == SQL_UNSET ? INT64_MAX : MAX(w->retention_ms - w->size_ms, 0));
+}
+
+int64_t sql_window_lifetime_ms(const struct sql_source *result, const struct sql_select *select)
+{
+    const struct sql_window *w = &result->window;
+
+    return result->is_table && w->kind != SQL_WINDOW_NONE ? w->size_ms + choose_grace_ms(w, select) : 0;
+}
+
 static bool plan_window(struct sql_planner *p)
 {
     struct sql_window w = p->select->window;
@@ -217,8 +234,7 @@ static bool plan_window(struct sql_planner *p)
     if (longest_grace < MAX(w.grace_ms, 0))
         return sql_fail_at(p->error, w.place,
                            "RETENTION must be at least the window's size plus its grace period");
-    if (w.grace_ms == SQL_UNSET)
-        w.grace_ms = is_final ? 0 : MIN(sql_default_grace_ms(w.size_ms), longest_grace);
+    w.grace_ms = choose_grace_ms(&w, p->select);
     p->steps->window = w;
     return true;
 }

@@ -28,3 +28,6 @@ const struct sql_plan *sql_plan_query(struct sql_context *context, const struct 
                                       struct sql_resolver *resolver, enum sql_purpose purpose,
                                       struct sql_error *e);
 const char *sql_plan_explain(struct arena *a, const struct sql_plan *plan); /* its steps, as lines of text */
+
+/* How long after its start a window of this result may still change, which its topic must outlast. 0: the result is no table with windows. */
+int64_t sql_window_lifetime_ms(const struct sql_source *result, const struct sql_select *select);

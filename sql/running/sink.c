@@ -18,9 +18,26 @@ static int64_t get_limit(const struct properties *settings, const char *name, in
     return slice_int(SLICE(properties_get(settings, name) ?: ""), 0, INT64_MAX, &limit) ? limit : otherwise;
 }
 
+const char *sql_sink_check_retention(struct arena *a, const struct sql_source *sink,
+                                     const struct sql_select *select, const struct properties *settings)
+{
+    const long long needed_ms = sql_window_lifetime_ms(sink, select);
+
+    if (get_limit(settings, "retention.ms", INT64_MAX) >= needed_ms ||
+        !strstr(properties_get(settings, "cleanup.policy") ?: "delete", "delete"))
+        return NULL;
+    return arena_printf(
+        a,
+        "the topic %s deletes results while their windows are open, because its retention is shorter than a "
+        "window's "
+        "size plus its grace period; run `weir configs --alter --topic %s --add-config retention.ms=%lld`",
+        sink->topic, sink->topic, needed_ms);
+}
+
 /* For a user who may not read them, the topic has the defaults. */
 static bool read_limits(struct sql_sink *s, struct sql_cluster *c, struct sql_error *e)
 {
+    const struct sql_plan *plan = s->driver->plan;
     struct properties settings = {0};
 
     if (!sql_cluster_topic_settings(c, s->source->topic, &s->scratch, &settings, e) && !e->is_denied)
@@ -30,6 +47,7 @@ static bool read_limits(struct sql_sink *s, struct sql_cluster *c, struct sql_er
     const bool sets_time =
         strcmp(properties_get(&settings, "message.timestamp.type") ?: "", "LogAppendTime") == 0;
 
+    s->warning = sql_sink_check_retention(plan->context->arena, s->source, plan->select, &settings);
     s->needs_key = policy ? strstr(policy, "compact") != NULL : s->source->is_table;
     s->batch_bytes_max = get_limit(&settings, "max.message.bytes", DEFAULT_BATCH_BYTES);
     if (s->batch_bytes_max > WRITER_BYTES_MAX)

@@ -17,7 +17,13 @@ struct sql_sink {
     /* What the topic accepts. */
     int64_t batch_bytes_max, before_ms_max, after_ms_max;
     bool needs_key;
+
+    const char *warning; /* of sql_sink_check_retention() */
 };
+
+/* Returns a warning if a topic with these settings deletes the results of windows that are still open, and else NULL. */
+const char *sql_sink_check_retention(struct arena *a, const struct sql_source *sink,
+                                     const struct sql_select *select, const struct properties *settings);
 
 /* The sink is zeroed, and the driver has its plan. */
 bool sql_sink_open(struct sql_sink *s, const struct sql_source *source, struct sql_driver *driver,

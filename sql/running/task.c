@@ -491,6 +491,10 @@ bool sql_task_start(struct sql_task *t, struct sql_error *e)
                                                         : "the beginning",
                                   t->definition->sink->topic));
     notice_lag(t);
+    if (run->sink.warning) {
+        give_notice(run, run->sink.warning);
+        sql_task_report(t, SQL_QUERY_RUNNING, run->sink.warning);
+    }
     return true;
 }
 

@@ -2,7 +2,7 @@
 #include "base/containers/map.h"
 #include "base/text/text.h"
 #include "metadata/topic_name.h"
-#include "sql/running/run.h"
+#include "sql/running/sink.h"
 #include "sql/service/service.h"
 #include "sql/statements/statements.h"
 #include "sql/syntax/parse.h"
@@ -316,17 +316,27 @@ static bool find_replaced_query(struct sql_run *r, const char *name, const struc
     return true;
 }
 
-static bool warn_of_old_records(struct sql_run *r, const char *topic)
+/* For a new query. The topic of its results may exist already. */
+static bool check_old_topic(struct sql_run *r, const struct sql_source *sink)
 {
-    struct sql_offsets ends = {0};
+    struct properties settings = {0};
+    struct sql_offsets ends;
     struct sql_topic found;
 
-    if (!sql_describe_topic(r, topic, &found) ||
-        (found.partitions > 0 &&
-         !sql_cluster_list_offsets(r->cluster, r->arena, topic, SQL_LAST_STABLE, &ends, r->e)))
+    if (!sql_describe_topic(r, sink->topic, &found))
         return false;
+    if (found.partitions == 0)
+        return true;
+    if (!sql_cluster_list_offsets(r->cluster, r->arena, sink->topic, SQL_LAST_STABLE, &ends, r->e) ||
+        (sink->window.kind && !sql_read_topic_settings(r, sink->topic, &settings) && !r->e->is_denied))
+        return false;
+
+    const char *warning = sql_sink_check_retention(r->arena, sink, r->statement->query, &settings);
+
+    if (warning)
+        return sql_fail_at_name(r, "%s, or shorten the GRACE PERIOD", warning);
     if (ends.sum > 0)
-        sql_notice(r, "the topic %s isn't new; its old records stay among the results", topic);
+        sql_notice(r, "the topic %s isn't new; its old records stay among the results", sink->topic);
     return true;
 }
 
@@ -361,7 +371,7 @@ bool sql_run_create_as(struct sql_run *r)
            sql_check_share(r, replaced ? 0 : d.inputs.n) && check_no_cycle(r, &d) &&
            (!old || sql_check_upgrade(r, old, d.sink)) &&
            (!replaced || sql_definition_may_replace(r->session->heap, replaced, &d, r->e)) &&
-           (has_run || warn_of_old_records(r, d.sink->topic)) && sql_add_source(r, d.sink, d.inputs.v[0]) &&
+           (has_run || check_old_topic(r, d.sink)) && sql_add_source(r, d.sink, d.inputs.v[0]) &&
            commit_query(r, &d, !replaced);
 }
 

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+enum { DEFAULT_RETENTION_MS = 7 * 24 * 3600 * 1000 }; /* Kafka's */
+
 /* ---- upgrades ---- */
 
 struct sql_columns sql_columns_in(struct arena *a, const struct sql_source *source, enum sql_column_part part)
@@ -69,7 +71,8 @@ bool sql_check_upgrade(struct sql_run *r, const struct sql_source *old, const st
 
 /* ---- topics ---- */
 
-/* Results are kept as long as their input, and windows at least for their RETENTION. *out 0: the cluster's default; -1: for ever. */
+/* Results are kept as long as their input, and windows at least while they are open, and for their RETENTION.
+ * *out 0: the cluster's default; -1: for ever. */
 static bool choose_retention(struct sql_run *r, const struct sql_source *source,
                              const struct sql_source *input, int64_t *out)
 {
@@ -88,11 +91,17 @@ static bool choose_retention(struct sql_run *r, const struct sql_source *source,
     }
 
     const char *inherited = properties_get(&settings, "retention.ms");
+    const int64_t lifetime_ms = sql_window_lifetime_ms(source, r->statement->query);
 
     if (inherited)
         *out = strtoll(inherited, NULL, 10);
+    else if (*out == 0 && lifetime_ms > 0)
+        *out = DEFAULT_RETENTION_MS;
     if (*out >= 0 && source->window.kind)
-        *out = MAX(*out, source->window.retention_ms);
+        *out = MAX(*out, MAX(lifetime_ms, source->window.retention_ms));
+    if (source->retention_ms > 0 && *out > source->retention_ms)
+        sql_notice(r, "%s gets a retention of %lld ms, because its windows need that", source->topic,
+                   (long long)*out);
     return true;
 }
 

@@ -762,7 +762,7 @@ TEST(sql_persistent, running_query_names_its_gap)
 }
 
 /* At whichever call the process ends, the gap is logged once, and each record behind it counts once. */
-TEST(sql_persistent, gap_is_accepted_exactly_once)
+TEST_LONG(sql_persistent, gap_is_accepted_exactly_once)
 {
     bool is_idle = false;
 
@@ -1011,6 +1011,71 @@ TEST(sql_persistent, log_has_a_bounded_rate)
               "1000|500");
     CHECK(sql_status_read(w->cluster, &w->arena, SQL_DEFAULT_SERVICE_ID, &reports, &w->sql->error));
     CHECK_EQ(sql_status_find(&reports, "_weir-sql-A")->counts.skipped, 1500);
+    world_drop(w);
+}
+
+/* ---- the retention of windows ---- */
+
+static void set_retention(struct world *w, const char *name, const char *ms)
+{
+    struct properties *settings = &topic(w, name)->settings;
+
+    *settings = (struct properties){0};
+    *vector_add(&w->arena, settings) = (struct property){.name = "retention.ms", .value = ms};
+}
+
+static const struct {
+    const char *input_ms, *with, *window, *emit, *result_ms;
+} retentions[] = {
+    {"604800000", "", "TUMBLING (SIZE 30 DAYS)", "", "2592000000"},
+    {"1000", "", "TUMBLING (SIZE 1 HOUR)", "", "86400000"},
+    {"1000", "", "TUMBLING (SIZE 1 HOUR)", "EMIT FINAL", "3600000"},
+    {"1000", "", "TUMBLING (SIZE 1 HOUR, RETENTION 2 HOURS)", "", "7200000"},
+    {"1000", "", "SESSION (1 MINUTE, GRACE PERIOD 1 SECOND)", "", "61000"},
+    {"-1", "WITH (retention_ms = 5)",
+     "HOPPING (SIZE 1 MINUTE, ADVANCE BY 30 SECONDS, GRACE PERIOD 2 SECONDS)", "", "62000"},
+    {"604800000", "", "TUMBLING (SIZE 1 HOUR)", "", "604800000"},
+    {"-1", "", "TUMBLING (SIZE 30 DAYS)", "", "-1"},
+};
+
+/* A table's topic keeps a window at least for its size and its grace period. So does a copy of that table. */
+TEST_EACH(sql_persistent, results_outlast_their_window, retentions)
+{
+    struct world *w = world_new(1, 1);
+
+    w->options.is_headless = false;
+    set_retention(w, "orders", row->input_ms);
+    CHECK_STR(run(w, arena_printf(
+                         &w->arena,
+                         "CREATE TABLE a %s AS SELECT shop, count(*) FROM orders WINDOW %s GROUP BY shop %s",
+                         row->with, row->window, row->emit)),
+              "");
+    CHECK_STR(properties_get(&topic(w, "A")->settings, "retention.ms"), row->result_ms);
+    CHECK_STR(run(w, "CREATE TABLE b WITH (retention_ms = 5) AS SELECT * FROM a"), "");
+    CHECK(atoll(properties_get(&topic(w, "B")->settings, "retention.ms")) >= 61000);
+    world_drop(w);
+}
+
+/* A new query refuses a topic with a shorter retention. A query that has run goes on, and says what to do. */
+TEST(sql_persistent, short_retention_of_an_existing_topic_is_reported)
+{
+    static const char query[] =
+        "CREATE TABLE a AS SELECT shop, count(*) FROM orders WINDOW TUMBLING (SIZE 30 DAYS) GROUP BY shop";
+    static const char advice[] = "--topic A --add-config retention.ms=2592000000";
+    struct world *w = world_new(1, 1);
+    struct sql_reports reports;
+
+    memory_create_topic(w->cluster, "A", 2);
+    set_retention(w, "A", "2591999999");
+    CHECK_FAILS(w, query, advice);
+    set_retention(w, "A", "2592000000");
+    CHECK_STR(run(w, query), "");
+    CHECK(!strstr((const char *)w->sql->notices.p, advice));
+    set_retention(w, "A", "604800000");
+    CHECK_STR(run(w, query), "");
+    CHECK(strstr((const char *)w->sql->notices.p, advice));
+    CHECK(sql_status_read(w->cluster, &w->arena, SQL_DEFAULT_SERVICE_ID, &reports, &w->sql->error));
+    CHECK(strstr(sql_status_find(&reports, "_weir-sql-A")->error, advice));
     world_drop(w);
 }
 

@@ -10,7 +10,7 @@ request
         TopicId    uuid   0+
         Index      int32  0+
         EndOffset  int64  0+
-    # With the survey: partitions of this leader whose tiered objects the sweeper has missed.
+    # With the survey: all partitions whose tiered objects the sweeper has missed.
     LostTiers []LostTier 0+  tag=1
         TopicId    uuid   0+
         Index      int32  0+

@@ -194,7 +194,8 @@ static void reset_call(struct attempt_leader *l, int16_t api_key, int64_t timeou
                                  .timeout_ms = timeout_ms};
 }
 
-/* Before the survey, the draft has only what is published. A renewal needs the tombstones too. */
+/* Before the survey, the draft has only what is published. A renewal needs the tombstones too. Every broker hears of lost tiered
+ * objects, because a follower may have the last copy of their records. */
 static void fill_survey(const struct attempt *a, struct attempt_leader *l, struct BackupCutRequest *in)
 {
     VECTOR(struct BackupCutRequest_Copy) copies = {0};
@@ -203,11 +204,9 @@ static void fill_survey(const struct attempt *a, struct attempt_leader *l, struc
     each_entry (e, a) {
         const struct point_partition *p = &e->series.saved;
 
-        if (e->leader != l->call.to.node)
-            continue;
         if (draft_entry_lacks_tiered_records(e, a->metadata->image))
             *vector_add(&l->arena, &lost_tiers) = (struct BackupCutRequest_LostTier){p->topic, p->index};
-        if (e->lifetime == LIFETIME_COMPACTED)
+        if (e->leader == l->call.to.node && e->lifetime == LIFETIME_COMPACTED)
             *vector_add(&l->arena, &copies) = (struct BackupCutRequest_Copy){
                 .topic_id = p->topic,
                 .index = p->index,

@@ -73,10 +73,10 @@ static void set(struct world *w, const char *name, const char *value)
     three_nodes_run(&w->nodes, SETTLE_MS);
 }
 
-static void begin_with(struct world *w, int replicas, const char *setting)
+static void begin_with(struct world *w, int replicas, const char *backup, const char *setting)
 {
     const char *const settings[] = {S3_SERVER_SETTINGS,
-                                    "backup.interval.ms=0",
+                                    backup,
                                     "remote.log.manager.task.interval.ms=200",
                                     "log.retention.check.interval.ms=200",
                                     "log.message.timestamp.type=LogAppendTime",
@@ -102,7 +102,7 @@ static void begin_with(struct world *w, int replicas, const char *setting)
 
 static void begin(struct world *w, int replicas)
 {
-    begin_with(w, replicas, NULL);
+    begin_with(w, replicas, "backup.interval.ms=0", NULL);
 }
 
 static void end(struct world *w)
@@ -790,15 +790,23 @@ TEST(local_tier, recheck_heals_and_is_cheap_to_repeat)
     end(&w);
 }
 
-/* A loss that a sweep finds heals although the backup is off, whose survey would otherwise tell the replicas. */
-TEST(local_tier, sweep_heals_without_the_backup)
+static const char *const BACKUPS[] = {"backup.interval.ms=0", "backup.interval.ms=1000"};
+
+/* A loss that a sweep finds heals, with and without the backup, even if only a follower has the records and no reason of its own to look. */
+TEST_EACH(local_tier, sweep_heals_from_a_follower, BACKUPS)
 {
     char key[KEY_MAX];
     struct world w;
 
-    begin_with(&w, 1, "bucket.grace.ms=4000");
-    s3_server_remove(w.server, find_pack(&w, PER_RUN, key));
+    begin_with(&w, 2, *row, "bucket.grace.ms=4000");
+    s3_server_outage(w.server, 2, S3_REFUSES);
+    set(&w, "local.retention.bytes", "1");
+    set(&w, "local.retention.bytes", "-2");
+    s3_server_outage(w.server, 2, S3_UP);
     three_nodes_run(&w.nodes, SETTLE_MS);
+    CHECK(partition_local_start(replica(&w, 0)) == TIERED && partition_local_start(replica(&w, 1)) == 0);
+    s3_server_remove(w.server, find_pack(&w, PER_RUN, key));
+    three_nodes_run(&w.nodes, 3 * SETTLE_MS);
     CHECK(s3_server_find(w.server, key));
     end(&w);
 }

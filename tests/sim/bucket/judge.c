@@ -60,6 +60,15 @@ static void check_tiered_records(struct bucket_history *h, struct known_log *log
     log->tier_end = t->end;
 }
 
+/* A node that has checked a pack can't foresee that the leader uploads its records again, and that the bucket loses the new copy. */
+static void inherit_readers(const struct stored_runs *runs, const struct stored_runs *old_runs)
+{
+    for (const struct stored_run *run = runs->v; run < runs->v + runs->n; run++)
+        for (const struct stored_run *old = old_runs->v; old < old_runs->v + old_runs->n; old++)
+            if (MAX(run->first, old->first) < MIN(run->end, old->end))
+                run->pack->readers |= old->pack->readers;
+}
+
 static void read_tier(struct bucket_judge *j, const struct image_tier *now)
 {
     struct bucket_history *h = j->history;
@@ -76,6 +85,7 @@ static void read_tier(struct bucket_judge *j, const struct image_tier *now)
                                     log ? log->name : "a restored topic", now->end);
 
     const struct slice old_ref = t->ref.len ? t->ref : SLICE("");
+    const struct stored_runs old_runs = t->root.runs;
 
     count_needs(j, &t->root, -1);
     *t = (struct judged_tier){now->topic,
@@ -85,6 +95,7 @@ static void read_tier(struct bucket_judge *j, const struct image_tier *now)
                               arena_copy(&h->arena, now->catalog),
                               stored_catalog_read(&j->objects, name, now->catalog)};
     count_needs(j, &t->root, 1);
+    inherit_readers(&t->root.runs, &old_runs);
     if (log)
         check_tiered_records(h, log, t);
     if (log && t->ref.len > 0 && log->leader > 0)

@@ -6,7 +6,6 @@
 #include "base/check.h"
 #include "base/compression/codec.h"
 #include "base/containers/map.h"
-#include <stdlib.h>
 
 enum { BUCKETS_MIN = 64, EVICTED_PART = 8 };
 
@@ -26,19 +25,14 @@ size_t sql_caches_used(void)
     return usage_amount(&memory.used);
 }
 
-static struct slice key_of(const struct sql_entry *entry)
-{
-    return slice_of(entry->key, entry->key_len);
-}
-
 static struct slice value_of(const struct sql_entry *entry)
 {
     return entry->len ? slice_of(entry->value, entry->len) : SLICE_NULL;
 }
 
-static int space_of(struct slice key)
+static struct sql_cached_space *space_of(struct sql_cache *c, struct slice key)
 {
-    return key.len ? (unsigned)(key.p[0] - 'a') % SQL_SPACES : 0;
+    return &c->spaces[key.len ? (unsigned)(key.p[0] - 'a') % SQL_SPACES : 0];
 }
 
 /* Its sum is stored in the topic. The shift keeps the sum from staying the same if two rows swap their values. */
@@ -133,7 +127,7 @@ static struct sql_entry *find_or_add(struct sql_cache *c, struct slice key, bool
     uint32_t hash = (uint32_t)map_hash(c->seed, key);
     struct sql_entry *entry = *bucket_of(c, hash);
 
-    while (entry && !(entry->hash == hash && slice_eq(key_of(entry), key)))
+    while (entry && !(entry->hash == hash && slice_eq(sql_entry_key(entry), key)))
         entry = entry->next;
     *is_new = !entry;
     if (entry)
@@ -171,6 +165,10 @@ static void forget_if_deleted(struct sql_cache *c, struct sql_entry *entry)
 
 static void copy_value(struct sql_cache *c, struct sql_entry *entry, struct slice value)
 {
+    struct sql_cached_space *space = space_of(c, sql_entry_key(entry));
+
+    if (space->has_order && !entry->len != !value.len)
+        (value.len ? sql_key_order_add : sql_key_order_remove)(&space->order, c->heap, entry);
     if (value.len != entry->len) {
         heap_free(c->heap, entry->value);
         entry->value = value.len ? heap_resize(c->heap, NULL, value.len) : NULL;
@@ -200,32 +198,48 @@ void sql_cache_release(struct sql_cache *c)
     c->pending.n = 0;
 }
 
+/* Most rows of a short window come and go between two writes of the file. */
+static void forget_fleeting(struct sql_cache *c, struct sql_cached_space *space)
+{
+    int n = 0;
+
+    for (int i = 0; i < space->unwritten.n; i++) {
+        struct sql_entry *entry = space->unwritten.v[i];
+
+        entry->is_unwritten = entry->len || entry->may_be_in_file;
+        if (entry->is_unwritten)
+            space->unwritten.v[n++] = entry;
+        forget_if_deleted(c, entry);
+    }
+    space->unwritten.n = n;
+    space->n_fleeting = 0;
+}
+
 static void send_rows(struct sql_cache *c)
 {
     sql_cache_release(c);
     for (int i = 0; i < c->unsent.n; i++) {
         struct sql_entry *entry = c->unsent.v[i];
 
-        c->checksum += hash_row(key_of(entry), value_of(entry));
+        c->checksum += hash_row(sql_entry_key(entry), value_of(entry));
         if (c->send && !c->has_failed && (entry->len || entry->was_in_topic))
-            c->has_failed = !c->send(c, key_of(entry), value_of(entry), &c->error);
+            c->has_failed = !c->send(c, sql_entry_key(entry), value_of(entry), &c->error);
         entry->is_unsent = false;
+        space_of(c, sql_entry_key(entry))->n_fleeting +=
+            entry->is_unwritten && !entry->len && !entry->may_be_in_file;
         forget_if_deleted(c, entry);
     }
     vector_drop(c->heap, &c->unsent);
+    for (struct sql_cached_space *space = c->spaces; space < c->spaces + SQL_SPACES; space++)
+        if (space->n_fleeting > space->unwritten.n / 4)
+            forget_fleeting(c, space);
 }
 
-static int compare_entries(const void *a, const void *b)
+static void write_space(struct sql_cache *c, struct sql_cached_space *space)
 {
-    return slice_cmp(key_of(*(struct sql_entry *const *)a), key_of(*(struct sql_entry *const *)b));
-}
+    struct sql_entries *rows = &space->unwritten;
 
-static void write_space(struct sql_cache *c, int space)
-{
-    struct sql_entries *rows = &c->unwritten[space];
-
-    if (rows->n > 1)
-        qsort(rows->v, rows->n, sizeof *rows->v, compare_entries); /* SQLite then visits each page once */
+    sql_entries_sort(rows); /* SQLite then visits each page once */
     for (int i = 0; i < rows->n; i++) {
         struct sql_entry *entry = rows->v[i];
 
@@ -234,18 +248,20 @@ static void write_space(struct sql_cache *c, int space)
         sqlite3_stmt *statement = entry->len ? c->replace : c->remove;
         if (entry->len && !c->has_failed)
             sqlite3_bind_blob64(statement, 2, entry->value, entry->len, SQLITE_STATIC);
-        run(c, statement, key_of(entry));
+        run(c, statement, sql_entry_key(entry));
         sqlite3_reset(statement);
         entry->is_unwritten = false;
+        entry->may_be_in_file = entry->len > 0;
         forget_if_deleted(c, entry);
     }
     vector_drop(c->heap, rows);
+    space->n_fleeting = 0;
 }
 
 static void write_rows(struct sql_cache *c)
 {
     for (int space = 0; space < SQL_SPACES; space++)
-        write_space(c, space);
+        write_space(c, &c->spaces[space]);
 }
 
 size_t sql_cache_count_unwritten(const struct sql_cache *c)
@@ -253,18 +269,24 @@ size_t sql_cache_count_unwritten(const struct sql_cache *c)
     size_t n = 0;
 
     for (int space = 0; space < SQL_SPACES; space++)
-        n += c->unwritten[space].n;
+        n += c->spaces[space].unwritten.n;
     return n;
 }
 
 static void mark_unwritten(struct sql_cache *c, struct sql_entry *entry)
 {
     if (!entry->is_unwritten)
-        *vector_add(c->heap, &c->unwritten[space_of(key_of(entry))]) = entry;
+        *vector_add(c->heap, &space_of(c, sql_entry_key(entry))->unwritten) = entry;
     entry->is_unwritten = true;
 }
 
 /* ---- eviction ---- */
+
+static void mark_incomplete(struct sql_cache *c, struct sql_cached_space *space)
+{
+    space->is_complete = space->has_order = false;
+    sql_key_order_drop(&space->order, c->heap);
+}
 
 /* Moves the hand by at most one round. Returns whether the cache has shrunk to `goal` bytes. */
 static bool sweep(struct sql_cache *c, size_t goal)
@@ -277,7 +299,8 @@ static bool sweep(struct sql_cache *c, size_t goal)
                 entry->is_used = false;
                 link = &entry->next;
             } else {
-                c->is_complete[space_of(key_of(entry))] &= entry->len == 0;
+                if (entry->len)
+                    mark_incomplete(c, space_of(c, sql_entry_key(entry)));
                 free_entry(c, link);
             }
         }
@@ -340,10 +363,11 @@ struct sql_entry *sql_cache_get(struct sql_cache *c, struct slice key)
     struct sql_entry *entry = find_or_add(c, key, &is_new);
     if (!is_new) {
         entry->is_used = true;
-    } else if (c->is_complete[space_of(key)]) {
+    } else if (space_of(c, key)->is_complete) {
         c->absent = entry;
     } else {
-        if (run(c, c->select, key))
+        entry->may_be_in_file = run(c, c->select, key);
+        if (entry->may_be_in_file)
             copy_value(c, entry, column_of(c->select, 0));
         sqlite3_reset(c->select);
     }
@@ -355,7 +379,7 @@ void sql_cache_set(struct sql_cache *c, struct sql_entry *entry, struct slice va
     if (!entry->len && !value.len)
         return;
     if (!entry->is_unsent) {
-        c->checksum -= hash_row(key_of(entry), value_of(entry));
+        c->checksum -= hash_row(sql_entry_key(entry), value_of(entry));
         *vector_add(c->heap, &c->unsent) = entry;
         entry->is_unsent = true;
         entry->was_in_topic = entry->len > 0;
@@ -369,19 +393,52 @@ void sql_cache_put(struct sql_cache *c, struct slice key, struct slice value)
     sql_cache_set(c, sql_cache_get(c, key), value);
 }
 
-/* Only the file has the rows in order. */
+/* ---- scans ---- */
+
+static void build_order(struct sql_cache *c, struct sql_cached_space *space)
+{
+    for (size_t i = 0; i < c->n_buckets; i++)
+        for (struct sql_entry *entry = c->buckets[i]; entry; entry = entry->next)
+            if (entry->len && space_of(c, sql_entry_key(entry)) == space)
+                sql_key_order_add(&space->order, c->heap, entry);
+    space->has_order = true;
+}
+
+struct row {
+    struct slice key, value; /* null: there is none */
+};
+
+static struct row find_next_in_memory(struct sql_cache *c, struct sql_cached_space *space, struct slice key)
+{
+    if (!space->has_order)
+        build_order(c, space);
+    const struct sql_entry *entry = sql_key_order_next(&space->order, key);
+    if (entry && entry->is_pending)
+        sql_cache_release(c);
+    return entry ? (struct row){sql_entry_key(entry), value_of(entry)} : (struct row){0};
+}
+
+/* The caller resets the statement. */
+static struct row find_next_in_file(struct sql_cache *c, struct sql_cached_space *space, struct slice key)
+{
+    write_space(c, space);
+    return run(c, c->seek, key) ? (struct row){column_of(c->seek, 0), column_of(c->seek, 1)}
+                                : (struct row){0};
+}
+
 bool sql_cache_next(struct sql_cache *c, struct bytes *cursor, size_t prefix, struct arena *a,
                     struct slice *value)
 {
     ASSERT(prefix > 0 && prefix <= cursor->len);
     drop_absent(c);
-    write_space(c, space_of(bytes_slice(cursor)));
-    struct slice key = run(c, c->seek, bytes_slice(cursor)) ? column_of(c->seek, 0) : SLICE_NULL;
-    bool is_found = key.len >= prefix && !memcmp(key.p, cursor->p, prefix);
+    struct sql_cached_space *space = space_of(c, bytes_slice(cursor));
+    struct row next =
+        (space->is_complete ? find_next_in_memory : find_next_in_file)(c, space, bytes_slice(cursor));
+    bool is_found = !c->has_failed && next.key.len >= prefix && !memcmp(next.key.p, cursor->p, prefix);
     if (is_found) {
-        *value = arena_copy(a, column_of(c->seek, 1));
+        *value = arena_copy(a, next.value);
         cursor->len = 0;
-        bytes_add(cursor, key.p, key.len);
+        bytes_add(cursor, next.key.p, next.key.len);
     }
     sqlite3_reset(c->seek);
     return is_found;
@@ -402,25 +459,31 @@ void sql_cache_open(struct sql_cache *c, sqlite3 *db, uint64_t seed)
     c->remove = prepare(c, db, "DELETE FROM state WHERE key = ?");
 }
 
-void sql_cache_restore(struct sql_cache *c, struct slice key, struct slice value)
+/* The file has the row, or may have an older one. */
+static struct sql_entry *add_stored_row(struct sql_cache *c, struct slice key, struct slice value)
 {
     bool is_new;
-
-    make_room(c);
     struct sql_entry *entry = find_or_add(c, key, &is_new);
-    mark_unwritten(c, entry);
+
+    entry->may_be_in_file = true;
     copy_value(c, entry, value);
+    return entry;
+}
+
+void sql_cache_restore(struct sql_cache *c, struct slice key, struct slice value)
+{
+    make_room(c);
+    mark_unwritten(c, add_stored_row(c, key, value));
 }
 
 static void keep_if_room(struct sql_cache *c, struct slice key, struct slice value)
 {
     const size_t limit = memory.limit;
-    bool is_new;
 
     if (heap_used(c->heap) < SQL_CACHE_BYTES_MIN / 2 || sql_caches_used() < limit - limit / EVICTED_PART)
-        copy_value(c, find_or_add(c, key, &is_new), value);
+        add_stored_row(c, key, value);
     else
-        c->is_complete[space_of(key)] = false;
+        mark_incomplete(c, space_of(c, key));
 }
 
 bool sql_cache_load(struct sql_cache *c)
@@ -433,7 +496,8 @@ bool sql_cache_load(struct sql_cache *c)
     struct bytes last = {.heap = c->heap};
     bool is_valid = true;
 
-    memset(c->is_complete, true, sizeof c->is_complete);
+    for (int space = 0; space < SQL_SPACES; space++)
+        c->spaces[space].is_complete = true;
     while (is_valid && sqlite3_step(all) == SQLITE_ROW) {
         is_valid = sqlite3_column_type(all, 0) == SQLITE_BLOB;
         struct slice key = column_of(all, 0), value = column_of(all, 1);
@@ -460,8 +524,10 @@ void sql_cache_close(struct sql_cache *c)
     for (size_t i = 0; i < c->n_buckets; i++)
         while (c->buckets[i])
             free_entry(c, &c->buckets[i]);
-    for (int space = 0; space < SQL_SPACES; space++)
-        vector_drop(c->heap, &c->unwritten[space]);
+    for (int space = 0; space < SQL_SPACES; space++) {
+        vector_drop(c->heap, &c->spaces[space].unwritten);
+        sql_key_order_drop(&c->spaces[space].order, c->heap);
+    }
     vector_drop(c->heap, &c->unsent);
     vector_drop(c->heap, &c->pending);
     heap_free(c->heap, c->buckets);

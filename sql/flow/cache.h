@@ -5,13 +5,13 @@
  *
  * Always: 1. An unsent or unwritten row is in memory. Any other row may be evicted.
  *         2. `checksum` is the sum of the hashes of all rows that aren't unsent.
- *         3. In a space that is complete, each row is in memory. So a new key costs no look into the file.
+ *         3. In a space that is complete, each row is in memory. So neither a new key nor a scan needs the file.
  * Memory: all caches of the process share one limit. Whenever they reach it, each gives up an eighth of its memory, at its next call.
  *         So the memory goes to the queries that need more. An entry is valid until the next call of these functions.
  * Errors: the first one stays. After it nothing is sent, written or found in the file, so callers needn't check each call. */
 #pragma once
-#include "base/containers/vector.h"
 #include "sql/common/error.h"
+#include "sql/flow/order.h"
 #include <sqlite3.h>
 
 #define SQL_STATE_SCHEMA "CREATE TABLE state(key BLOB PRIMARY KEY, value BLOB) WITHOUT ROWID"
@@ -32,12 +32,23 @@ struct sql_entry {
     uint32_t key_len, hash;
     bool is_unsent : 1, is_unwritten : 1;
     bool was_in_topic : 1; /* when it became unsent */
-    bool is_pending : 1;   /* `finish` is still to see it */
-    bool is_used : 1;      /* again, since eviction last came by */
+    bool may_be_in_file : 1;
+    bool is_pending : 1; /* `finish` is still to see it */
+    bool is_used : 1;    /* again, since eviction last came by */
     uint8_t key[];
 };
-struct sql_entries {
-    VECTOR(struct sql_entry *);
+
+static inline struct slice sql_entry_key(const struct sql_entry *entry)
+{
+    return slice_of(entry->key, entry->key_len);
+}
+
+struct sql_cached_space {
+    bool is_complete;
+    bool has_order;             /* a complete space gets one at its first scan */
+    struct sql_key_order order; /* of the entries that have a value */
+    struct sql_entries unwritten;
+    int n_fleeting; /* of those, about so many were deleted before the file got them */
 };
 
 struct sql_cache {
@@ -59,8 +70,8 @@ struct sql_cache {
     struct sql_entry **buckets;
     size_t n_buckets, n_entries, hand;
     struct sql_entry *absent; /* of the last sql_cache_get(), if it needn't be kept unless it is set */
-    struct sql_entries unsent, unwritten[SQL_SPACES], pending;
-    bool is_complete[SQL_SPACES];
+    struct sql_entries unsent, pending;
+    struct sql_cached_space spaces[SQL_SPACES];
 };
 
 /* Order: open, any number of sql_cache_restore(), load, and then the others. The database must have the table. */

@@ -8,6 +8,7 @@ enum { ROWS = 6000, VALUE_BYTES = 400, MIB = 1 << 20 };
 
 struct world {
     struct sql_cache cache;
+    struct arena arena;
     sqlite3 *db;
     uint8_t rows[ROWS], topic[ROWS]; /* the byte of each value; 0: there is no such row */
     int statements;                  /* that SQLite has run */
@@ -55,6 +56,7 @@ static void open_cache(struct world *w)
 static void start(struct world *w)
 {
     *w = (struct world){0};
+    arena_init(&w->arena, heap_new(false), SIZE_MAX);
     CHECK_EQ(sqlite3_open(":memory:", &w->db), SQLITE_OK);
     CHECK_EQ(sqlite3_exec(w->db, SQL_STATE_SCHEMA "; BEGIN", NULL, NULL, NULL), SQLITE_OK);
     sqlite3_trace_v2(w->db, SQLITE_TRACE_STMT, count_statement, w);
@@ -66,6 +68,8 @@ static void stop(struct world *w)
     CHECK(!w->cache.has_failed);
     sql_cache_close(&w->cache);
     CHECK_EQ(sqlite3_close(w->db), SQLITE_OK);
+    arena_drop(&w->arena);
+    heap_drop(w->arena.heap);
 }
 
 static void put(struct world *w, int n, uint8_t byte)
@@ -82,8 +86,9 @@ static void check_row(struct world *w, int n)
     CHECK_EQ(entry->len ? entry->value[entry->len - 1] : 0, w->rows[n]);
 }
 
-static void check_next(struct world *w, struct arena *a, int n)
+static void check_next(struct world *w, int n)
 {
+    struct arena *a = &w->arena;
     struct bytes cursor = {.heap = a->heap};
     struct slice key = key_of(w, n), value;
     const int end = n < ROWS / 2 ? ROWS / 2 : ROWS;
@@ -115,14 +120,11 @@ static const int LIMITS[] = {0, MIB, 100 * MIB};
 /* With any amount of memory, the cache, its topic and its file have the rows that were put. */
 TEST_EACH(sql_cache, keeps_each_row, LIMITS)
 {
-    struct heap *heap = heap_new(false);
     struct test_random r;
-    struct arena a;
     struct world w;
 
     sql_caches_set_limit(*row);
     test_random_init(&r, *row);
-    arena_init(&a, heap, SIZE_MAX);
     start(&w);
     for (int i = 1; i <= 40000; i++) {
         const int n = test_random_below(&r, ROWS), dice = test_random_below(&r, 1000);
@@ -132,7 +134,7 @@ TEST_EACH(sql_cache, keeps_each_row, LIMITS)
         else if (dice < 997)
             check_row(&w, n);
         else if (dice < 999)
-            check_next(&w, &a, n);
+            check_next(&w, n);
         else
             sql_cache_send(&w.cache);
         if (i % 10000 == 0)
@@ -141,8 +143,6 @@ TEST_EACH(sql_cache, keeps_each_row, LIMITS)
     }
     stop(&w);
     CHECK_EQ(sql_caches_used(), 0);
-    arena_drop(&a);
-    heap_drop(heap);
 }
 
 static void put_all(struct world *w, int rows)
@@ -152,7 +152,7 @@ static void put_all(struct world *w, int rows)
     sql_cache_send(&w->cache);
 }
 
-/* While the state fits into memory, neither a new row nor a commit touches the file. That holds after a restart, too. */
+/* While the state fits into memory, no new row, scan or commit touches the file. That holds after a restart, too. */
 TEST(sql_cache, state_that_fits_needs_no_file)
 {
     struct world w;
@@ -162,6 +162,10 @@ TEST(sql_cache, state_that_fits_needs_no_file)
     CHECK_EQ(w.statements, 0);
     commit_and_restart(&w);
     put_all(&w, ROWS);
+    for (int n = 0; n < ROWS; n++) {
+        check_next(&w, n);
+        put(&w, n * 7 % ROWS, 0);
+    }
     CHECK_EQ(w.statements, 0);
     stop(&w);
 }
@@ -176,7 +180,6 @@ TEST(sql_cache, missing_rows_take_no_memory)
     for (int n = 0; n < ROWS; n++)
         put(&w, n, 0);
     sql_cache_send(&w.cache);
-    sql_cache_write(&w.cache);
     CHECK_EQ(w.cache.n_entries, 0);
     stop(&w);
 }

@@ -398,6 +398,20 @@ TEST_EACH(sql_flow, continues_exactly_in_nested_loops, NESTED)
     CHECK(check_pauses(row) > 50);
 }
 
+/* A flow whose state is in the file gives the changes of one whose state is in memory. */
+TEST_EACH(sql_flow, gives_the_same_changes_from_the_file, EXAMPLES)
+{
+    struct world *in_memory = start(row->query), *in_file = start(row->query);
+    const char *script = arena_printf(&in_memory->arena, "%s%s", row->script, random_script(in_memory));
+
+    for (int i = 0; i < SQL_SPACES; i++)
+        in_file->rows.spaces[i].is_complete = false;
+    CHECK_STR(play(in_file, script), play(in_memory, script));
+    CHECK_STR(ask_state(in_file, DUMP_STATE), ask_state(in_memory, DUMP_STATE));
+    world_drop(in_memory);
+    world_drop(in_file);
+}
+
 /* Plays the records until one leaves work after its first result, and stores that work. */
 static struct world *start_unfinished(const char *query, const char *script, struct slice last)
 {

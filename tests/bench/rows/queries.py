@@ -1,4 +1,4 @@
-"""The rows for `weir sql`. The topics have JSON records of 200 bytes in six partitions."""
+"""The rows for `weir sql`. The topics have JSON records of 200 bytes in six partitions. The plain counts have keys of 30 bytes and tiny values."""
 import http.client
 import json
 import os
@@ -25,6 +25,7 @@ PARTITIONS, SIZE, LIVE_PER_S = 6, 200, 200
 SECONDS, RECORDS = 20, 5_000_000  # of a turn at full scale
 COUNTED, COUNTED_KEYS, TABLE_KEYS = 1_000_000, 10_000, 100_000
 RESTARTED_KEYS = 1_000_000
+CACHE_BYTES = 256 * MIB  # weir's default
 
 
 def order(number):
@@ -135,14 +136,18 @@ class CountingJob:
         return warmth.Turn(cpu / records * 1e6, compilers / cpu)
 
 
+def streams_command(site, *arguments):
+    return [*kafka.java_program(f"streams-{kafka.VERSION}", Path(__file__).parents[1] / "Count.java", lambda *words: ["java", "-Xmx1g", "-cp", *words]),
+            site.bootstrap, *arguments]
+
+
 def windowed_count(site):
     (file := systems.new_directory("count").with_suffix(".sql")).write_text("""
         CREATE STREAM orders (k STRING KEY, id BIGINT) WITH (kafka_topic='weir-in', value_format='JSON');
         CREATE TABLE counts WITH (kafka_topic='weir-out', value_format='KAFKA') AS
             SELECT k, count(*) FROM orders WINDOW TUMBLING (SIZE 1 MINUTE, GRACE PERIOD 1 MINUTE) GROUP BY k;""")
-    java = kafka.java_program(f"streams-{kafka.VERSION}", Path(__file__).parents[1] / "WindowedCount.java", lambda *words: ["java", "-Xmx1g", "-cp", *words])
     ours = CountingJob(site, "weir", [WEIR, "sql", "--bootstrap-server", site.bootstrap, "--state-dir", "state", "--file", file])
-    theirs, warm_up = CountingJob(site, "streams", [*java, site.bootstrap]), []
+    theirs, warm_up = CountingJob(site, "streams", streams_command(site, "streams", "windows")), []
 
     def turn(seconds):
         records = int(COUNTED * seconds / SECONDS)
@@ -157,6 +162,89 @@ def windowed_count(site):
     for job in ours, theirs:
         job.results.close()
         job.process.kill()
+
+
+class PlainCount:
+    """weir and Kafka Streams count the same topic. Only the one whose turn it is runs."""
+
+    def __init__(self, site, name):
+        self.site, self.name, self.written, self.reported = site, name, 0, 0
+        for topic in "in", "out", "weir":
+            site.create(f"{name}-{topic}", PARTITIONS, {} if topic == "in" else {"retention.bytes": str(50 * MIB), "segment.bytes": str(50 * MIB)})
+        (file := systems.new_directory(name).with_suffix(".sql")).write_text(f"""
+            CREATE STREAM events (k STRING KEY, v INT) WITH (kafka_topic='{name}-in', value_format='JSON');
+            CREATE TABLE counts WITH (kafka_topic='{name}-weir', value_format='KAFKA') AS SELECT k, count(*) FROM events GROUP BY k;""")
+        self.weir = Process(systems.new_directory(f"{name}-weir"), [WEIR, "sql", "--bootstrap-server", site.bootstrap, "--state-dir", "state", "--service-id", name,
+                                                                    "--statestore-cache-max-bytes", CACHE_BYTES, "--file", file]).start()
+        self.streams = Process(systems.new_directory(f"{name}-streams"), streams_command(site, name, CACHE_BYTES)).start()
+        self.client = clients.consumer(site, {"group.id": name, "enable.partition.eof": False})
+        self.client.assign([TopicPartition(f"_weir-sql-{name}-status", 0, OFFSET_BEGINNING)])
+        self.weir.wait_for_output("running from")
+        self.write(1000, "n")
+        self.run(self.weir, self.streams)
+
+    def write(self, records, key):
+        """`key` is awk's expression for the number of the key of record n."""
+        program = rf"""BEGIN {{ srand({self.written}); for (n = 0; n < {records}; n++) printf "user-%08d-aaaaaaaaaaaaaaaa {{\"v\":1}}\n", {key} }}"""
+        run("sh", "-c", f"""awk "$0" | kcat -P -b {self.site.bootstrap} -t {self.name}-in -K ' '""", program, timeout=600)
+        self.written, self.last_records = self.written + records, records
+
+    def committed_records(self, process):
+        if process is self.streams:
+            return sum(max(p.offset, 0) for p in self.client.committed([TopicPartition(f"{self.name}-in", p) for p in range(PARTITIONS)], 60))
+        for report in self.client.consume(1000, 0.05):
+            self.reported = self.reported if report.error() else json.loads(report.value())["read"]
+        return self.reported
+
+    def run(self, *processes):
+        """Lets them catch up, and pauses them again. Returns the last one's processor time for a record, and its compilers' share."""
+        meter = Meter(processes[-1:])
+        cpu, compilers = meter.cpu(), meter.compilers()
+        for process in processes:
+            process.resume()
+        for process in processes:
+            until("it has counted each record", lambda p=process: self.committed_records(p) == self.written or not p.alive(), 600, state=process.tail)
+            assert process.alive(), process.tail()
+            process.pause()
+        cpu = meter.cpu() - cpu
+        return warmth.Turn(cpu / self.last_records * 1e6, (meter.compilers() - compilers) / cpu)
+
+
+def plain_count(name, all_keys, turn_records):
+    """First each key gets a record, and then each record has a random key. A turn with 10 million keys is long enough to include the
+    writing of weir's file."""
+    def work(site):
+        count, warm_up = PlainCount(site, name), []
+
+        def warm(records, key):
+            count.write(records, key)
+            warm_up.append(count.run(count.weir, count.streams))
+
+        def prepare(keys, records, seconds):
+            parts = max(keys // 1_250_000, 1)
+            for part in range(parts):
+                warm(keys // parts, f"({part * keys // parts} + n) * 7654321 % {keys}")
+            while not warmth.is_warm(warm_up) and len(warm_up) < seconds / 2:
+                warm(records // 2, f"int(rand() * {keys})")
+
+        def turn(seconds):
+            keys, records = max(int(all_keys * seconds / SECONDS), 1000), int(turn_records * seconds / SECONDS)
+            if not warm_up:
+                prepare(keys, records, seconds)
+            count.write(records, f"int(rand() * {keys})")
+            us, streams_us = (count.run(process).cost for process in (count.weir, count.streams))
+            mib, streams_mib = (process.memory("VmHWM") / MIB for process in (count.weir, count.streams))
+            return {"us": us, "streams_us": streams_us, "time": us / streams_us, "mib": mib, "streams_mib": streams_mib,
+                    "streams_is_warm": warmth.is_warm(warm_up)}
+
+        yield turn
+        count.client.close()
+        count.weir.kill()
+        count.streams.kill()
+
+    return row(name, f"a count of {all_keys:,} keys, exactly once, with a cache of 256 MiB", work, Figure("us", "µs", "processor time for a record"),
+               Figure("streams_us", "µs", "the same in Kafka Streams, with RocksDB"), Figure("time", "times", "compared with Kafka Streams", Target(1)),
+               Figure("mib", "MiB", "peak memory"), Figure("streams_mib", "MiB", "the same in Kafka Streams"))
 
 
 def pull_query(site):
@@ -223,6 +311,9 @@ ROWS = [
     row("sql_windows", "a windowed count of 10,000 keys, exactly once", windowed_count, Figure("us", "µs", "processor time for a record"),
         Figure("time", "times", "compared with Kafka Streams", Target(0.5)), Figure("mib", "MiB", "peak memory"),
         Figure("memory", "times", "compared with Kafka Streams", Target(0.1))),
+    plain_count("sql_count_1k", 1000, 1_000_000),
+    plain_count("sql_count_1m", 1_000_000, 1_000_000),
+    plain_count("sql_count_10m", 10_000_000, 1_500_000),
     row("sql_pull", "a pull query by key, in a table of 100,000", pull_query, Figure("ms", "ms", "median"),
         Figure("p99_ms", "ms", "99th percentile", Target(5))),
     row("sql_pull_restart", "the first pull query of a server, in a table of a million keys", first_pull,

@@ -12,6 +12,7 @@ struct facts {
     const struct js_node *invalid; /* and not for this, unless it is NULL */
     const struct js_rule *decided; /* an anyOf or oneOf, or NULL, */
     int alternative;               /* and which of its alternatives this case is about */
+    bool is_refuting;              /* see excludes() */
     unsigned types;                /* that the whole list allows */
     const struct facts *next;
 };
@@ -537,21 +538,26 @@ static bool prove_contains(struct prover *p, const struct facts *known, const st
 
 /* ---- alternatives ---- */
 
-/* True if the value can't be valid for the node. `hint` is where a oneOf of the writer is likely to have the same node. */
+/* True if the value can't be valid for the node: then it would also be valid for a node that the writer rules out, such as another
+ * alternative of the writer's oneOf. That covers a closed alternative with a new property, which the other facts say the value lacks.
+ * `hint` is where a oneOf of the writer is likely to have the node's counterpart. */
 static bool excludes(struct prover *p, const struct facts *known, const struct js_node *node, int hint)
 {
-    const struct facts *own;
+    const struct facts *both = assume(p, known, node);
+    struct facts *supposed = assume_types(p, both, JS_ALL);
 
-    if (prove_node(p, assume(p, known, node), &js_nothing, NULL))
+    if (prove_node(p, both, &js_nothing, NULL))
         return true;
-    own = assume_types(p, facts_of(p, node), known->types);
+    supposed->is_refuting = true;
     each_fact (f, p, known) {
         const int n = f->decided && f->decided->keyword == KW_ONE_OF ? f->decided->n : 0;
 
-        if (f->invalid && prove_node(p, own, f->invalid, NULL))
+        if (f->is_refuting) /* an outer call is trying the older facts, so this one would never end */
+            break;
+        if (f->invalid && prove_node(p, supposed, f->invalid, NULL))
             return true;
         for (int i = hint; i < hint + n; i++)
-            if (i % n != f->alternative && prove_node(p, own, f->decided->v[i % n].node, NULL))
+            if (i % n != f->alternative && prove_node(p, supposed, f->decided->v[i % n].node, NULL))
                 return true;
     }
     return false;

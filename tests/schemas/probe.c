@@ -1,13 +1,14 @@
 /* Gives the tests of this folder the library of schema/. Each line of the input is a request in JSON, and gets one line of output.
  *
- *     {"op": "print", "type": "AVRO", "schema": S, "style": 0}      S is {"text": …, "imports": {name: S, …}, "stored": false}
+ *     {"op": "print", "type": "AVRO", "schema": S, "style": 0}      S is {"text": …, "imports": {name: S, …}, "stored": false, "normalize": false}
  *     {"op": "can_read", "type": …, "schema": S, "writer": S}
+ *     {"op": "is_same", "type": …, "schema": S, "writer": S, "normalize": false}      `schema` is posted, and `writer` is stored
  *     {"op": "decode", "type": …, "schema": S, "hex": …}
  *     {"op": "encode", "type": …, "schema": S, "json": "…", "message": …}      its result is in hex
  *
  * The output is {"parsed": true, "ok": true, "result": "…", "why": "", "steps": 12}. */
 #include "base/text/text.h"
-#include "schema/schema.h"
+#include "schema/identity.h"
 #include "schema/work.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,9 +24,11 @@ static const struct schema *parse(struct schema_work *w, enum schema_type type, 
         if (!imports[i].schema)
             return NULL;
     }
-    return schema_parse(w, type,
-                        &(struct schema_source){doc_string(doc_get(d, "text")), imports, n,
-                                                .is_stored = doc_is(doc_get(d, "stored"), DOC_TRUE)});
+    return schema_parse(
+        w, type,
+        &(struct schema_source){doc_string(doc_get(d, "text")), imports, n,
+                                .is_stored = doc_is(doc_get(d, "stored"), DOC_TRUE),
+                                .asks_to_normalize = doc_is(doc_get(d, "normalize"), DOC_TRUE)});
 }
 
 static bool convert(struct schema_work *w, const struct schema *s, const struct doc *in, struct bytes *out)
@@ -52,6 +55,16 @@ static bool convert(struct schema_work *w, const struct schema *s, const struct 
     return ok;
 }
 
+static bool compare(struct schema_work *w, const struct schema *s, const struct schema *writer,
+                    const struct doc *in)
+{
+    if (slice_is(doc_string(doc_get(in, "op")), "can_read"))
+        return schema_can_read(w, s, writer);
+    return schema_is_same(w, &(struct schema_identity){.schema = s},
+                          &(struct schema_identity){.schema = writer},
+                          doc_is(doc_get(in, "normalize"), DOC_TRUE));
+}
+
 static void serve(struct arena *a, struct slice line, struct json *j)
 {
     struct schema_work w = schema_work_begin(a, 1);
@@ -68,7 +81,7 @@ static void serve(struct arena *a, struct slice line, struct json *j)
     writer = s && other ? parse(&w, type, other) : s;
     json_open(j, NULL, '{');
     json_bool(j, "parsed", writer);
-    ok = writer && (other ? schema_can_read(&w, s, writer) : convert(&w, s, in, &result));
+    ok = writer && (other ? compare(&w, s, writer, in) : convert(&w, s, in, &result));
     json_bool(j, "ok", ok);
     json_text(j, "result", ok && result.p ? bytes_slice(&result) : SLICE(""));
     json_str(j, "why", schema_why(&w));

@@ -136,6 +136,11 @@ EVOLUTIONS = {
     "oneOf that overlaps": ({"oneOf": [record(a=STRING), record(b=STRING)]}, {"oneOf": [NULL, record(a=STRING), record(b=STRING)]}),
     "oneOf to anyOf": ({"oneOf": [INTEGER, NUMBER]}, {"anyOf": [INTEGER, NUMBER]}),
     "oneOf of closed objects": [{"oneOf": [record(**{n: STRING}) | CLOSED | {"required": [n]} for n in names]} for names in ("ab", "abc")],
+    "oneOf: property added to a closed object": extended(lambda new: {"oneOf": [record(a=STRING, **new) | CLOSED, record(b=STRING) | CLOSED]}),
+    "oneOf: property added to each": extended(lambda new: {"oneOf": [record(**{n: STRING}, **new) | CLOSED for n in "abc"]}),
+    "oneOf: property added deep inside": extended(lambda new: {
+        "oneOf": [record(x={"items": ref(n)}) | CLOSED for n in "ab"],
+        "definitions": {"a": record(a=STRING, **new) | CLOSED, "b": {"oneOf": [ref("a"), record(b=STRING) | CLOSED]}}}),
     "one more of 100 events": [{"oneOf": [ref(i) for i in range(n)], "definitions": {i: event(i, a=t) for i in range(n)}}
                                for n, t in ((100, INTEGER), (101, NUMBER))],
     "one more of 500 titled values": [{"oneOf": [{"const": i, "title": "t"} for i in range(n)]} for n in (500, 501)],
@@ -165,6 +170,12 @@ def test_ordinary_evolution_is_backward_compatible(name):
     backward, forward = probe("JSON", [can_read(new, old), can_read(old, new)])
     assert backward.ok, backward.why
     assert not forward.ok and forward.why.startswith("$") and "the writer" in forward.why
+
+
+def test_new_property_must_not_make_an_old_record_match_twice():
+    """The writer's open alternative allows {"new": ""}. For the reader that record matches both alternatives, so it is invalid."""
+    old, new = extended(lambda new: {"oneOf": [record(**new) | CLOSED, record(b=STRING)]})
+    assert verdicts(encode(old, {"new": ""}), encode(new, {"new": ""}), can_read(new, old)) == [True, False, False]
 
 
 def test_failed_recursive_proof_is_forgotten():

@@ -21,13 +21,18 @@ struct schema_import {
     const struct schema *schema;
 };
 
+/* How a serializer counts the messages of a protobuf file depends on these: see protobuf/indexes.c. */
+struct schema_sender {
+    struct slice client; /* its header Confluent-Client-Version, such as "python/2.16.2" */
+    bool asks_to_normalize;
+};
+
 struct schema_source {
     struct slice text; /* protobuf: a .proto file, or a FileDescriptorProto in base64 */
     const struct schema_import *imports;
     int n_imports;
     bool is_stored; /* a registry has accepted it before, so flaws that don't hinder its use are tolerated */
-    /* The client that posts it asks for normalization. Java's serializer for protobuf then counts messages in another way. */
-    bool asks_to_normalize;
+    struct schema_sender sender; /* empty unless the text is exactly what a serializer has posted */
 };
 
 enum schema_style {

@@ -154,7 +154,8 @@ static void print_documentation(struct printer *p, const struct doc *source)
 {
     const struct doc *text = doc_get(source, "doc");
 
-    if (doc_is(text, DOC_STRING) && !p->is_outline)
+    /* Confluent's normal form has no empty doc. */
+    if (doc_is(text, DOC_STRING) && !p->is_outline && !(p->is_sorted && text->text.len == 0))
         print_value(p, "doc", text);
 }
 

@@ -60,5 +60,37 @@ static bool encode(struct schema_work *w, const struct schema *s, struct slice m
     return is_valid && write_compactly(w, d, DOC_AS_GIVEN, out);
 }
 
-const struct schema_format json_schema_format = {
-    .parse = parse, .print = print, .can_read = can_read, .decode = decode, .encode = encode};
+static bool is_written_as_integer(struct slice number)
+{
+    return !memchr(number.p, '.', number.len) && !memchr(number.p, 'e', number.len) &&
+           !memchr(number.p, 'E', number.len);
+}
+
+/* Each library spells numbers in its own way: Python posts 1e-07, and Confluent has stored 1E-7. */
+static bool are_same_values(struct schema_work *w, const struct doc *a, const struct doc *b,
+                            bool ignores_order)
+{
+    const bool by_name = ignores_order && a->kind == DOC_OBJECT;
+
+    if (a->kind != b->kind || a->n != b->n || !js_pay_for(w, a->text) || !schema_enter(w))
+        return false;
+    bool same = a->kind == DOC_NUMBER ? js_number_cmp(w, a->text, b->text) == 0 &&
+                                            is_written_as_integer(a->text) == is_written_as_integer(b->text)
+                                      : slice_eq(a->text, b->text);
+
+    for (int i = 0; same && i < a->n; i++) {
+        const struct doc *x = by_name ? a->by_name[i] : &a->v[i], *y = by_name ? b->by_name[i] : &b->v[i];
+
+        same = slice_eq(x->name, y->name) && are_same_values(w, x, y, ignores_order);
+    }
+    schema_leave(w);
+    return same;
+}
+
+static bool is_same(struct schema_work *w, const struct schema *posted, const struct schema *stored,
+                    bool normalizes)
+{
+    return are_same_values(w, as_json(posted)->doc, as_json(stored)->doc, normalizes);
+}
+
+const struct schema_format json_schema_format = {parse, print, can_read, decode, encode, is_same};

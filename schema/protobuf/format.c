@@ -126,7 +126,7 @@ static struct pb_file *make_file(struct schema_work *w, PbFile *d, const struct 
     file->is_stored = source->is_stored;
     if (!add_imports(w, file, source) || !pb_link(w, file) || !check_with_options(w, file, is_from_text))
         return NULL;
-    pb_place_messages(w, file, is_from_text && source->asks_to_normalize);
+    pb_place_messages(w, file, source->sender, is_from_text);
     return file;
 }
 
@@ -199,7 +199,7 @@ static struct pb_file *from_descriptor(struct schema_work *w, const struct schem
         arena_take(lasting, &scratch); /* it has the problem */
     arena_drop(&scratch);
     printed.text = bytes_slice(&text);
-    printed.asks_to_normalize = false; /* Python counts the entries of maps all the same */
+    printed.sender = (struct schema_sender){0}; /* the messages have their places already */
     struct pb_file *file = ok ? from_text(w, &printed) : NULL;
 
     bytes_drop(&text);

@@ -9,6 +9,7 @@
  *
  * The serializers for Python and Go count in the descriptor, and Java's deserializer counts the word `message` in the text. Java's
  * serializer spells each entry out, as a message with the option map_entry, and counts it unless it asks for normalization.
+ * JavaScript's serializer never counts an entry.
  *
  * Rules: 1. An entry stays spelled out if a message follows it, so both counts agree. Other entries become `map<K, V>`, because Go
  *           and protoc refuse the option map_entry. A posted descriptor has all its entries spelled out.
@@ -62,8 +63,21 @@ static void count_in_text(struct pb_node *scope)
     }
 }
 
-void pb_place_messages(struct schema_work *w, struct pb_file *file, bool sender_skips_entries)
+/* Java posts a text, or with schema.format=serialized a descriptor that is named "default". Python posts a descriptor with its file's
+ * name, and counts the entries also if it asks for normalization. */
+static bool skips_entries(const struct pb_file *file, struct schema_sender sender, bool is_from_text)
 {
+    const char *name = file->descriptor->name;
+    const bool is_java = is_from_text || (name && strcmp(name, "default") == 0);
+
+    return slice_starts_with(sender.client, "javascript/") || (is_java && sender.asks_to_normalize);
+}
+
+void pb_place_messages(struct schema_work *w, struct pb_file *file, struct schema_sender sender,
+                       bool is_from_text)
+{
+    const bool sender_skips_entries = skips_entries(file, sender, is_from_text);
+
     for (int i = 0; i < file->nodes.n; i++) {
         struct pb_node *n = file->nodes.v[i];
 
@@ -74,7 +88,7 @@ void pb_place_messages(struct schema_work *w, struct pb_file *file, bool sender_
 }
 
 /* Confluent's normal form has `map<K, V>` before the messages, and its producers count in the text. So with normalization it is enough
- * that the one index of the posted message is the stored message's index in the text. */
+ * that each index by which the posted message may be named also names the stored one. */
 bool pb_have_same_indexes(struct schema_work *w, const struct pb_file *posted, const struct pb_file *stored,
                           bool normalizes)
 {
@@ -84,10 +98,9 @@ bool pb_have_same_indexes(struct schema_work *w, const struct pb_file *posted, c
         if (m->kind != NODE_MESSAGE || is_entry(m))
             continue;
         const struct pb_node *other = pb_index_find(w, &stored->symbols, m->full_name, BY_NAME);
-        const bool has_one_index = m->number == m->index_in_text;
 
         if (!other || other->index_in_text != m->index_in_text ||
-            (other->number != m->number && !(normalizes && has_one_index)))
+            (normalizes ? other->number < m->number : other->number != m->number))
             return false;
     }
     return true;

@@ -162,7 +162,7 @@ static bool describe_value(struct options *o, struct pb_value v, int depth)
     if (depth > PB_NESTING_MAX || o->out.len > SCHEMA_TEXT_MAX)
         return pb_fail(w, o->node, "has an option that is too large, or is nested too deeply");
     if (pb_is_numeric(v.field)) {
-        const char *text = pb_literal_text(w, v.field, v.number);
+        const char *text = pb_literal_in_text(w, pb_literal_text(w, v.field, v.number));
 
         bytes_printf(&o->out, "%s",
                      strcmp(text, "-0") == 0 ? "-0.0" : text); /* an integer would lose the sign */

@@ -16,7 +16,8 @@ bool pb_check(struct schema_work *w, struct pb_file *file);
 /* Fills option_texts. */
 bool pb_options_describe(struct schema_work *w, const struct pb_file *standard, struct pb_node *node);
 /* Decides which entries of maps are spelled out, and fills index_in_text. It lies in indexes.c. */
-void pb_place_messages(struct schema_work *w, struct pb_file *file, bool sender_skips_entries);
+void pb_place_messages(struct schema_work *w, struct pb_file *file, struct schema_sender sender,
+                       bool is_from_text);
 
 /* ---- using it ---- */
 

@@ -40,6 +40,13 @@ static int compare_numbers(const void *left, const void *right)
     return a->number == b->number ? a->order - b->order : a->number < b->number ? -1 : 1;
 }
 
+static int compare_numbers_and_names(const void *left, const void *right)
+{
+    const struct pb_node *a = *(struct pb_node *const *)left, *b = *(struct pb_node *const *)right;
+
+    return a->number == b->number ? strcmp(a->name, b->name) : compare_numbers(left, right);
+}
+
 static int compare_ranges(const void *left, const void *right)
 {
     const PbRange *a = *(PbRange *const *)left, *b = *(PbRange *const *)right;
@@ -95,7 +102,10 @@ static void print_brackets(struct printer *p, const struct pb_node *n, const PbF
         const char *text =
             f->type == PB_STRING ? pb_escape(p->work, value, PB_STRING) : (const char *)value.p;
 
-        PUT(p, pb_is_numeric(n) ? " [default = %s" : " [default = \"%s\"", text);
+        if (pb_is_numeric(n))
+            PUT(p, " [default = %s", pb_literal_in_text(p->work, text));
+        else
+            PUT(p, " [default = \"%s\"", text);
         count++;
     }
     if (f && strcmp(f->json_name, pb_camel_case(p->work, f->name)) != 0)
@@ -208,6 +218,17 @@ static void print_all(struct printer *p, const struct pb_nodes *from, enum pb_ki
         print_node(p, list.v[i]);
 }
 
+/* The default stays first, and aliases keep their order. Confluent's normal form has lost both, so an outline leaves them out. */
+static void print_constants(struct printer *p, const struct pb_nodes *all)
+{
+    const int n_fixed = p->layout.is_outline ? 0 : 1;
+    struct pb_node **rest = in_order(p, all->v + n_fixed, (size_t)(all->n - n_fixed),
+                                     p->layout.is_outline ? compare_numbers_and_names : compare_numbers);
+
+    for (int i = 0; i < all->n; i++)
+        print_node(p, i < n_fixed ? all->v[i] : rest[i - n_fixed]);
+}
+
 /* Fields or extensions that are yet to be printed. A map or a group declares a message, so it waits for a free place among those. */
 struct queue {
     struct pb_nodes nodes;
@@ -312,8 +333,7 @@ static void print_block(struct printer *p, const struct pb_node *n)
 
         print_reserved(p, n->kind, e->reserved_ranges, e->n_reserved_ranges, e->reserved_names,
                        e->n_reserved_names);
-        print_node(p, n->members.v[0]); /* the default stays first */
-        print_all(p, &(struct pb_nodes){{.v = n->members.v + 1, .n = n->members.n - 1}}, NODE_CONSTANT);
+        print_constants(p, &n->members);
     } else {
         print_all(p, &n->members, NODE_FIELD);
         print_all(p, &n->others, NODE_METHOD);

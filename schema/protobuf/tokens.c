@@ -477,3 +477,10 @@ const char *pb_literal_text(struct schema_work *w, const struct pb_node *field, 
         return real_text(w, number, type);
     return arena_printf(w->arena, pb_types[type].is_signed ? "%" PRId64 : "%" PRIu64, number);
 }
+
+const char *pb_literal_in_text(struct schema_work *w, const char *literal)
+{
+    const char *plus = strchr(literal, '+');
+
+    return plus ? arena_printf(w->arena, "%.*s%s", (int)(plus - literal), literal, plus + 1) : literal;
+}

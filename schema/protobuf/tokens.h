@@ -44,3 +44,5 @@ double pb_real(uint64_t bits, enum pb_type type);
 bool pb_literal_read(struct schema_work *w, const struct pb_node *field, const char *text, uint64_t *out);
 /* As protoc writes it. */
 const char *pb_literal_text(struct schema_work *w, const struct pb_node *field, uint64_t number);
+/* A descriptor has 1e+10, which Java's parser refuses in a text. This returns 1e10. */
+const char *pb_literal_in_text(struct schema_work *w, const char *literal);

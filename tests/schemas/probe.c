@@ -28,7 +28,7 @@ static const struct schema *parse(struct schema_work *w, enum schema_type type, 
         w, type,
         &(struct schema_source){doc_string(doc_get(d, "text")), imports, n,
                                 .is_stored = doc_is(doc_get(d, "stored"), DOC_TRUE),
-                                .asks_to_normalize = doc_is(doc_get(d, "normalize"), DOC_TRUE)});
+                                .sender.asks_to_normalize = doc_is(doc_get(d, "normalize"), DOC_TRUE)});
 }
 
 static bool convert(struct schema_work *w, const struct schema *s, const struct doc *in, struct bytes *out)

@@ -20,6 +20,7 @@ struct parser {
     struct arena arena;
     struct schema_work work;
     VECTOR(struct parsed_import) imports;
+    struct schema_sender sender; /* of the texts that are parsed from now on */
 };
 
 static const struct schema *find_import(struct parser *p, const struct reference *r)
@@ -38,7 +39,6 @@ static const struct schema *find_import(struct parser *p, const struct reference
 /* Its schema is NULL if the entry is invalid. */
 static struct schema_identity parse_entry(struct parser *p, const registry_entry *e)
 {
-    const bool is_request = e->version == 0;
     struct references references;
     struct schema_import *imports;
 
@@ -51,12 +51,11 @@ static struct schema_identity parse_entry(struct parser *p, const registry_entry
         if (!imports[i].schema)
             return (struct schema_identity){0};
     }
-    const struct schema_source source = {
-        .text = e->text,
-        .imports = imports,
-        .n_imports = references.n,
-        .is_stored = e->id > 0,
-        .asks_to_normalize = is_request && p->x->call.in.normalize == NORMALIZE_YES && !p->x->call.in.id};
+    const struct schema_source source = {.text = e->text,
+                                         .imports = imports,
+                                         .n_imports = references.n,
+                                         .is_stored = e->id > 0,
+                                         .sender = p->sender};
 
     return (struct schema_identity){schema_parse(&p->work, e->type, &source), references};
 }
@@ -198,6 +197,9 @@ static void print_texts(struct exchange *x)
     struct parser p;
 
     parser_begin(&p, x);
+    if (!in->id) /* an import copies a stored text */
+        p.sender = (struct schema_sender){http_header(x->http, "Confluent-Client-Version"),
+                                          in->normalize == NORMALIZE_YES};
     s = parse_request(&p, true).schema;
     in->text = print_schema(&p, s, SCHEMA_CANONICAL, &x->http->arena);
     in->normalized_text = print_schema(&p, s, SCHEMA_NORMALIZED, &x->http->arena);

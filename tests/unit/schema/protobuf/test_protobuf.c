@@ -55,6 +55,14 @@ static const struct {
     /* Confluent's Java serializer writes maps like this. */
     {M3("repeated AEntry a=1; message AEntry { option map_entry=true; string key=1; M value=2; }"),
      SCHEMA_CANONICAL, P3 "\nmessage M {\n  map<string, .M> a = 1;\n}\n"},
+    {M3("repeated AEntry a=1; message AEntry { option map_entry=true; string key=1; M value=2; } message N "
+        "{}"),
+     SCHEMA_CANONICAL,
+     P3 "\nmessage M {\n  repeated .M.AEntry a = 1;\n  message AEntry {\n    option map_entry = true;\n"
+        "    string key = 1;\n    .M value = 2;\n  }\n  message N {\n  }\n}\n"},
+    /* Java's parser refuses 1e+10. */
+    {M2("optional float a=1 [default=1e+10];"), SCHEMA_CANONICAL,
+     "syntax = \"proto2\";\n\nmessage M {\n  optional float a = 1 [default = 1e10];\n}\n"},
     {P3 "option (not.imported)={a:[1,'x'] b<>};", SCHEMA_CANONICAL,
      P3 "\noption (not.imported) = { a: 1, a: \"x\", b: { } };\n"},
     /* Confluent's Go client writes infinity like this. */
@@ -66,7 +74,7 @@ static const struct {
     {"import 'a.proto';", 0, "it imports a.proto, but has no reference of that name"},
 };
 
-/* These texts are the identities of stored schemas, so they never change. A refusal says where and why. */
+/* Equal texts get one id in all subjects, so these should never change. A refusal says where and why. */
 TEST_EACH(protobuf, prints_the_golden_text, TEXTS)
 {
     struct world w;

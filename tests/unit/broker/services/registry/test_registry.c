@@ -43,6 +43,21 @@ TEST_EACH(registry, an_old_comparison_registers_nothing, rivals)
     registry_world_drop(&w);
 }
 
+/* The versions that may be the posted schema are sent newest first, and only as many that a huge subject still gets new versions. */
+TEST(registry, a_huge_subject_is_compared_in_part)
+{
+    enum { VERSIONS = 10 };
+    struct registry_world w = {0};
+
+    registry_world_init(&w);
+    for (int i = 0; i < VERSIONS; i++)
+        CHECK_EQ(REQUEST(&w, REGISTER, .subject = SLICE("a"), .text = numbered(&w, SCHEMA_TEXT_MAX, i)), 0);
+    CHECK_EQ(REQUEST(&w, LOOK_UP, .subject = SLICE("a"), .text = SLICE("x")), 0);
+    CHECK(w.out.entries.n > 1 && w.out.entries.n < VERSIONS);
+    CHECK(w.out.entries.v[0].version == VERSIONS && w.out.entries.v[0].roles == ENTRY_MAY_EQUAL);
+    registry_world_drop(&w);
+}
+
 /* Neither a new schema nor an import gets the id of another one, even if compaction has left no trace of that. */
 TEST(registry, an_id_is_never_used_again)
 {

@@ -374,7 +374,7 @@ bool pb_print(struct schema_work *w, const struct pb_file *file, struct pb_layou
     if (!has_room(&p))
         return schema_fail(w, "its text has more than %d bytes", SCHEMA_TEXT_MAX);
     return !p.moved ||
-           pb_flaw(w, p.moved,
+           pb_fail(w, p.moved,
                    "would get another message index in the stored text, so records would be misread; "
                    "list the types of groups and maps in the order of their fields, as protoc does");
 }

@@ -164,16 +164,17 @@ def wrapped(tag, depth, data=b""):
 
 @pytest.mark.parametrize("text, depth, n_accepted", [
     ("message M { optional group A = 2 { message In {} } optional group B = 1 {} message N {} }", 1, 3),
-    ("message M { map<int32, M> a = 3; optional group B = 2 {} map<int32, M> c = 1; }", 1, 2),
+    ("message M { map<int32, M> a = 3; optional group B = 2 {} map<int32, M> c = 1; }", 1, 3),
     ("message M { oneof o { group A = 1 {} group B = 2 {} } message N {} }", 1, 2),
     ("message M { extensions 1, 2; } extend M { optional group A = 2 {} optional group B = 1 {} }", 0, 3),
     ("message M { map<int32, M> a = 2; map<int32, M> b = 1; message N {} }", 1, 6)])
 def test_messages_of_a_descriptor_keep_their_indexes(text, depth, n_accepted):
-    """In whatever order a descriptor has its messages, protoc gives them the same indexes in weir's text, or weir refuses it."""
+    """In whatever order a descriptor has its messages, protoc gives them the same indexes in weir's text, or weir refuses it.
+    The registry first parses a posted schema as if it were stored, so that must make no difference."""
     descriptors = ask("permute", text, depth)
     expected = ask("indexes", descriptors)
     for style in CANONICAL, NORMALIZED:
-        responses = probe("PROTOBUF", [{"op": "print", "schema": {"text": d}, "style": style} for d in descriptors.values()])
+        responses = probe("PROTOBUF", [{"op": "print", "schema": {"text": d, "stored": True}, "style": style} for d in descriptors.values()])
         texts = {name: got.result for name, got in zip(descriptors, responses) if got.ok}
         # protoc refuses an entry that is spelled out, so the entry becomes a plain message.
         found = ask("indexes", ask("compile_files", {name: text.replace(ENTRY, "") for name, text in texts.items()}))

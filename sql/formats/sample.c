@@ -275,7 +275,7 @@ static bool type_from_schemas(struct sample *s, struct census *c, struct sql_ser
 
     if (s->n == 0 && schema.parsed)
         *vector_add(s->arena, &c->schemas) = (struct seen_schema){.id = schema.id};
-    if (2 * clear > c->total && !choose_readers(s, c, reader_ids, e))
+    if (!may_be_longs && !choose_readers(s, c, reader_ids, e))
         return false;
     for (int i = 0; i < MIN(c->schemas.n, SAMPLE_SCHEMAS) && !(may_be_longs && c->part == SQL_IN_KEY); i++) {
         if (!sql_registry_by_id(s->cluster, c->schemas.v[i].id, &schema, e)) {

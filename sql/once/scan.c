@@ -304,14 +304,15 @@ static void report_losses(struct once_query *q, const struct once_topic *t)
                                     (long long)skipped->count, skipped->count == 1 ? "" : "s", t->name,
                                     skipped->count == 1 ? "was skipped," : "were skipped, the first",
                                     skipped->first.message));
-    if (incomplete->count > 0)
-        output->notice(
-            output,
-            arena_printf(
-                q->arena,
-                "%lld record%s of %s had fields that the result lacks,%s at %s; " SQL_UNKNOWN_FIELD_ADVICE,
-                (long long)incomplete->count, incomplete->count == 1 ? "" : "s", t->name,
-                incomplete->count == 1 ? "" : " the first", incomplete->first.message));
+    if (incomplete->count == 0)
+        return;
+    const char *text = arena_printf(
+        q->arena, "%lld record%s of %s had fields that the result lacks,%s at %s; " SQL_UNKNOWN_FIELD_ADVICE,
+        (long long)incomplete->count, incomplete->count == 1 ? "" : "s", t->name,
+        incomplete->count == 1 ? "" : " the first", incomplete->first.message);
+
+    /* The result has all columns that DESCRIBE shows for a stream or a table, and ksqlDB's clients expect no more. */
+    (t->scans.v[0]->source->is_undeclared ? output->notice : sql_output_hint)(output, text);
 }
 
 void once_scans_end(struct once_query *q)

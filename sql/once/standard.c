@@ -135,7 +135,7 @@ void once_report_rules(struct once_query *q)
         const struct slice place = q->standard.places[rule];
 
         if (q->standard.differing >> rule & 1)
-            (output->hint ?: output->notice)(
+            sql_output_hint(
                 output, place.p ? arena_printf(q->arena, "%s: %s", arena_str(q->arena, place), notices[rule])
                                 : notices[rule]);
     }

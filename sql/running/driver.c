@@ -149,10 +149,10 @@ static enum sql_read process_record(struct sql_driver *d, struct sql_error *e)
     ASSERT(!d->flow_has_failed); /* flow.h: it must be dropped then */
     d->needs_flush = true;
     d->counts.read++;
-    if (!d->current->misfit && d->current->unknown.place)
-        sql_driver_add_problem(d, SQL_PROBLEM_UNKNOWN_FIELD, d->current->unknown.place);
     if (d->current->misfit)
         sql_driver_add_problem(d, SQL_PROBLEM_DECODING, d->current->misfit);
+    else if (d->current->unknown.place)
+        sql_driver_add_problem(d, SQL_PROBLEM_UNKNOWN_FIELD, d->current->unknown.place);
     return end_call(d, d->current->misfit || sql_flow_push(d->flow, &d->current->arrival, e))
                ? read
                : SQL_READ_FAILED;

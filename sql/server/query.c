@@ -165,6 +165,15 @@ static void on_notice(struct sql_output *o, const char *text)
         bytes_printf(&r->notices, "%s%s", r->notices.len > 0 ? "\n" : "", text);
 }
 
+/* After the header, bare rows leave room only for an error, and a hint is none. */
+static void on_hint(struct sql_output *o, const char *text)
+{
+    const struct response *r = container_of(o, struct response, output);
+
+    if (r->header.len > 0 || r->layout->has_envelopes)
+        on_notice(o, text);
+}
+
 /* ---- the query ---- */
 
 static void finish(struct response *r, const struct sql_rest_error *error, bool was_closed)
@@ -199,7 +208,7 @@ static void run_query(struct sql_job *job, const struct sql_statement *statement
 {
     struct heap *heap = job->arena.heap;
     const bool is_print = statement->kind == SQL_STATEMENT_PRINT;
-    struct response r = {.output = {on_begin, on_row, on_end, on_progress, on_notice},
+    struct response r = {.output = {on_begin, on_row, on_end, on_progress, on_notice, on_hint},
                          .job = job,
                          .layout = is_print ? &ROW_LINES : layout,
                          .is_print = is_print,

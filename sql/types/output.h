@@ -41,3 +41,8 @@ struct sql_output {
     /* The same, but the result is complete, so the sentence may be dropped where it would look like an error. NULL: it is a notice. */
     void (*hint)(struct sql_output *o, const char *text);
 };
+
+static inline void sql_output_hint(struct sql_output *o, const char *text)
+{
+    (o->hint ?: o->notice)(o, text);
+}

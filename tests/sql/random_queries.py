@@ -45,6 +45,8 @@ WORDS = {
     "source": ["a", "b", "«LATEST('b')¦latest_b»"],
     "join": ["JOIN", "LEFT JOIN", "RIGHT JOIN", "FULL JOIN"],
     "combine": ["UNION", "UNION ALL", "INTERSECT", "EXCEPT"],
+    "period": [f"'{name}'" for name in ("year", "quarter", "month", "week", "day", "hour", "minute", "second", "millisecond")],
+    "fraction": ["0.0", "0.1", "0.25", "0.5", "0.9", "1.0"],
     "offset": ["-1", "0", "3", "7", "4.5", "100"],
     "moment": [*(str(START_MS + 1000 * s) for s in (0, 7, 20, 99)), f"«'2024-02-29T00:00:15'¦{START_MS + 15000}»"],
 }
@@ -93,7 +95,8 @@ RULES = {
              "~({date} {is} {time})", "~({time} {is} '2024-02-29')", "~({any} BETWEEN {any} AND {any})", "({not} ~({any} IN ({any}, {any})))",
              "~({int} IN (3, NULL, 1, 2.0))", "({any} IS {not} NULL)", "({any} IS {not} DISTINCT FROM {any})", "({ints} IS DISTINCT FROM {ints})",
              "({text} {not} LIKE {pattern})", "({text} LIKE {text})", "~(ARRAY_CONTAINS({ints}, {n}))"],
-    "time": ["~TIMESTAMPADD(«¦INTERVAL 1 »HOURS, {int}, {time})", "CAST({date} AS TIMESTAMP)"],
+    "time": ["~TIMESTAMPADD(«¦INTERVAL 1 »HOURS, {int}, {time})", "CAST({date} AS TIMESTAMP)",
+             "DATE_TRUNC({period}, {time})«¦::TIMESTAMP»", "DATE_TRUNC({period}, {date})«¦::TIMESTAMP»"],
     "date": ["~DATEADD(«¦INTERVAL 1 »DAYS, {int}, {date})", "CAST({time} AS DATE)"],
     "ints": ["ARRAY[{int}, {int}]", "ARRAY_SORT({ints})", "«¦list_»TRANSFORM({ints}, «e =>¦lambda e:» e {sign} {int})",
              "«¦list_»FILTER({ints}, «e =>¦lambda e:» e {is} {int})"],
@@ -102,8 +105,14 @@ RULES = {
 AGGREGATES = {
     "int": ["COUNT(*)$", "COUNT({any})$", "«¦ksql_ZERO»(SUM({int})$)«¦::BIGINT»"],
     "real": ["«¦ksql_ZERO»(SUM({real})$)"],
-    "decimal": ["«¦ksql_ZERO»(SUM(CAST({decimal} AS DECIMAL(18, 4)))$)"],  # ksqlDB's sum has no more digits than its argument
+    "decimal": ["«¦ksql_ZERO»(SUM(CAST({decimal} AS DECIMAL(18, 4)))$)"],
     "inexact": ["«¦ksql_ZERO»(AVG({int})$)", "«¦ksql_ZERO»(AVG({decimal})$)", "«¦ksql_ZERO»(STDDEV_SAMP«LE¦»({real})$)"],
+}
+# Only for one-time queries.
+PERCENTILES = {
+    "inexact": ["MEDIAN({int})$", "MEDIAN({real})$", "«PERCENTILE¦quantile»_CONT({real}, {fraction})$",
+                "«PERCENTILE¦quantile»_CONT({decimal}«¦::DOUBLE», {fraction})$"],
+    **dict.fromkeys(SCALARS, ["«PERCENTILE¦quantile»_DISC({same}, {fraction})$"]),
 }
 # The conditions that let weir skip records.
 BOUNDS = ["@.ROWOFFSET {is} {offset}", "{offset} {is} @.ROWOFFSET", "@.ROWOFFSET BETWEEN {offset} AND {offset}", "@.ROWPARTITION {is} {n}",
@@ -153,9 +162,9 @@ class Grammar:
         """An expression that isn't constant."""
         return next(text for text in iter(lambda: self.value(kind, columns_of(alias)), None) if f"{alias}." in text)
 
-    def aggregate(self, kind=None, alias="t", over=""):
+    def aggregate(self, kind=None, alias="t", over="", runs_once=True):
         kind = kind or self.pick([*SCALARS, *AGGREGATES])
-        rules = AGGREGATES.get(kind, []) + ["MIN({same})$", "MAX({same})$"]
+        rules = AGGREGATES.get(kind, []) + ["MIN({same})$", "MAX({same})$"] + PERCENTILES[kind] * runs_once
         return self.fill(self.pick(rules), columns_of(alias), same=kind).replace("$", over)
 
     # ---- Each of these returns a query. ----
@@ -169,7 +178,8 @@ class Grammar:
         scope = {kind: [self.aggregate(kind)] for kind in SCALARS}
         for kind, term in zip(kinds, terms):
             scope.setdefault(kind, []).append(term)
-        distinct = self.pick(["COUNT(DISTINCT {any})", "COUNT«_DISTINCT(¦(DISTINCT »{any})", "«¦ksql_ZERO»(SUM(DISTINCT {int}))"])
+        distinct = self.pick(["COUNT(DISTINCT {any})", "COUNT«_DISTINCT(¦(DISTINCT »{any})", "«¦ksql_ZERO»(SUM(DISTINCT {int}))",
+                              "MEDIAN(DISTINCT {int})", "PERCENTILE_CONT({fraction}) WITHIN GROUP (ORDER BY {real})"])
         items = ", ".join([*terms, self.aggregate(), self.fill(distinct, columns_of("t")), self.items(scope)])
         return f"SELECT {items} {self.rows()}" + f" GROUP BY {', '.join(terms)}" * bool(terms) + self.fill(self.pick(["", " HAVING {bool}"]), scope)
 
@@ -218,5 +228,6 @@ class Grammar:
     def pushed_groups(self):
         """ksqlDB has no group for NULL."""
         term = self.term(self.pick(SCALARS))
-        return (f"SELECT {term}, {self.aggregate()}, {self.aggregate()} FROM a t WHERE ({self.condition('t')}) AND {term} IS NOT NULL "
+        first, second = (self.aggregate(runs_once=False) for _ in range(2))
+        return (f"SELECT {term}, {first}, {second} FROM a t WHERE ({self.condition('t')}) AND {term} IS NOT NULL "
                 f"GROUP BY {term} «EMIT CHANGES¦»")

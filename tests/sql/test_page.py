@@ -520,7 +520,7 @@ def test_each_example_runs_on_the_opened_topic(broker, page, tmp_path):
 # ---- streams, tables and persistent queries ----
 
 def test_a_query_outlives_the_page_and_is_paused_resumed_and_terminated_there(broker, page, topic, tmp_path):
-    service, state, lag, skipped = f"--service-id={topic}", *(f".query-list td:nth-child({i})" for i in (2, 4, 6))
+    service, state, lag = f"--service-id={topic}", *(f".query-list td:nth-child({i})" for i in (2, 4))
     create_topic(broker, topic, [{"n": 1}, "no JSON"])
     first = Ui(tmp_path / "first", broker, service)
     page.visit(first.url)
@@ -533,7 +533,7 @@ def test_a_query_outlives_the_page_and_is_paused_resumed_and_terminated_there(br
     page.expect(state, ["waiting"])
     page.wait_for_texts("server is running")
     server = Server(tmp_path / "server", broker, service)
-    page.expect(f"{state}, {skipped}, .problem", ["running", 1])
+    page.expect(f"{state}, .counts .tag, .problem", ["1 skipped", "running"])
     page.wait_for_texts(f":{server.port}")
     page.click("Pause")
     page.expect(f"{state}, {lag}", ["paused", 0])
@@ -544,6 +544,21 @@ def test_a_query_outlives_the_page_and_is_paused_resumed_and_terminated_there(br
     page.click("Terminate")
     page.expect(f"{state}, dialog", [])
     assert query(broker, "SELECT * FROM lasting", service) == [{"N": 1}]
+
+
+def test_the_list_of_queries_shows_failed_and_late_rows(broker, page, topic, tmp_path):
+    """The query's dialog leads to their lines in the processing log."""
+    service = f"--service-id={topic}"
+    create_topic(broker, topic, [{"n": 1, "at": 90_000}, {"n": 0, "at": 90_000}, {"n": 1, "at": 1}, {"n": 1, "at": 2}])
+    server = Server(tmp_path / "server", broker, service)
+    query(broker, f"""CREATE STREAM s (n INT, at BIGINT) WITH (KAFKA_TOPIC='{topic}', TIMESTAMP='at');
+        CREATE TABLE sums WITH (KAFKA_TOPIC='{topic}.out') AS SELECT SUM(1 / n) FROM s WINDOW TUMBLING (SIZE 1 SECOND, GRACE PERIOD 0 SECONDS)""",
+          service)
+    page.visit(Ui(tmp_path, broker, "--sql-server", server.url).url)
+    page.click("Streams")
+    page.expect(".counts .tag", ["1 failed", "2 late"])
+    page.click("CTAS_SUMS", "button")
+    page.find("dialog a", "Query the processing log")
 
 
 @pytest.mark.soak

@@ -2,6 +2,7 @@
 #include "base/text/text.h"
 #include "sql/common/registry.h"
 #include "sql/once/cache.h"
+#include "sql/running/definition.h"
 #include "tests/unit/sql/sql_world.h"
 
 #define CHECK_ROWS(sql, rows) CHECK_STR(sql_world_run(w, sql), rows)
@@ -372,6 +373,35 @@ TEST(sql_meaning, sums_outgrow_their_terms)
     CHECK_ROWS("SELECT SUM(price) / SUM(price + price) FROM s", "0.500000000000000000000000");
     run_file(PRICES "CREATE TABLE total AS SELECT SUM(price) AS sum FROM s");
     CHECK_ROWS("SELECT ROWVALUE_TEXT FROM LATEST('TOTAL')", "{\"SUM\":199.98}");
+}
+
+/* This is how 0.3.0 has stored a query. Its topic has the narrow type. */
+TEST(sql_meaning, a_query_of_0_3_0_keeps_its_types)
+{
+    static const char stored[] =
+        "{\"version\":1,\"id\":\"CTAS_A_1\",\"stateTopic\":\"_weir-sql-A\",\"text\":\"CREATE TABLE a AS "
+        "SELECT SUM(p) AS s FROM t\","
+        "\"inputs\":[{\"version\":1,\"name\":\"T\",\"topic\":\"t\",\"key\":{\"format\":\"KAFKA\","
+        "\"unwrapped\":true},\"value\":{\"format\":\"JSON\"},"
+        "\"columns\":[{\"name\":\"P\",\"type\":\"DECIMAL\",\"precision\":4,\"scale\":2}]}],"
+        "\"sink\":{\"version\":1,\"name\":\"A\",\"topic\":\"A\",\"table\":true,\"derived\":true,\"key\":{"
+        "\"format\":\"KAFKA\",\"unwrapped\":true},"
+        "\"value\":{\"format\":\"JSON\"},\"columns\":[{\"name\":\"ROWKEY\",\"part\":1,\"type\":\"STRING\"},"
+        "{\"name\":\"S\",\"type\":\"DECIMAL\",\"precision\":4,\"scale\":2}]}}";
+    struct sql_context context;
+
+    begin();
+    const struct sql_definition *d =
+        sql_definition_load(&arena, doc_parse(&arena, SLICE(stored), NULL, NULL), &w->error);
+    struct bytes saved = {.heap = arena.heap};
+
+    CHECK(d);
+    sql_definition_save(&(struct json){.out = &saved}, NULL, sql_definition_copy(&arena, d));
+    d = sql_definition_load(&arena, doc_parse(&arena, bytes_slice(&saved), NULL, NULL), &w->error);
+    sql_context_init(&context, &arena, 0, 0);
+    CHECK_STR(
+        sql_type_text(&arena, sql_definition_plan(d, &context, &w->error)->result.columns.v[1].field.type),
+        "DECIMAL(4, 2)");
 }
 
 /* An aggregate that can't take a value says so. */

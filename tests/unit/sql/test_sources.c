@@ -309,6 +309,29 @@ TEST(sql_sources, only_formats_are_inherited)
     CHECK(!derive(declare("(v INT) WITH (wrap_single_value=false)"), "")->value.is_unwrapped);
 }
 
+/* The members that 0.3.0 doesn't know come back as they were stored. */
+TEST(sql_sources, readers_and_units_are_stored)
+{
+    const char *golden = "{'version':1,'name':'T','topic':'T','key':{'format':'KAFKA','unwrapped':true},'"
+                         "value':{'format':'AVRO',"
+                         "'from_subject':true,'reader_ids':[1]},'columns':[{'name':'TS','type':'BIGINT','"
+                         "units_per_ms':1000}]}";
+
+    begin();
+    add_schema("T-value", SCHEMA_AVRO,
+               RECORD(FIELD("ts", "{'type':'long','logicalType':'timestamp-micros'}")));
+    const struct sql_source *sources[] = {
+        declare("WITH (value_format = 'AVRO')"),
+        sql_source_load(&arena, doc_parse(&arena, bytes_of(golden), NULL, NULL), &error)};
+
+    for (int i = 0; i < 2; i++) {
+        struct bytes saved = {.heap = heap};
+
+        sql_source_save(&(struct json){.out = &saved}, NULL, sources[i]);
+        CHECK_STR(text_of(bytes_slice(&saved)), golden);
+    }
+}
+
 /* Later releases must read these bytes. Damaged ones are refused, or give a source that works. */
 TEST(sql_sources, the_stored_form_is_fixed)
 {

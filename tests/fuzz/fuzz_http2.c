@@ -1,6 +1,7 @@
 /* A client of HTTP/2. The system's nghttp2 isn't instrumented, so the fuzzer can't learn frames from it. Instead, the input is a list of
  * steps: requests, frames with any type, flags and bytes, pauses, and new connections by prior knowledge or by an upgrade.
  * FUZZ_CANARY: a failure when a body has reached its route. */
+#include "base/text/text.h"
 #include "fuzz.h"
 #include "tests/sim/clients/http2_frames.h"
 #include "tests/sim/clients/http_echo.h"

@@ -199,6 +199,8 @@ def test_one_users_push_queries_leave_room_for_others(s, table):
     sql = f"SELECT * FROM {table} EMIT CHANGES"
     curls = [s.alice.push(sql) for _ in range(16)]
     assert s.alice.call("/query", {"ksql": sql}).code == 40003
+    (s.directory / "slow").write_text(f'{{"target": "{table}"}}' + "\n" * 200_000)
+    assert '"error_code":40003' in s.alice.call("/inserts-stream", None, "--data-binary", f"@{s.directory}/slow", "--limit-rate", "100k").text
     assert s.alice.rows(f"SELECT * FROM {table}") == s.boss.rows(f"{sql} LIMIT 1") == [[1, 1]]
     for curl in curls:
         curl.kill()

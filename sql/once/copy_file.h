@@ -17,8 +17,8 @@ struct once_contents {
     struct uuid topic_id;
     VECTOR(struct sql_range) read; /* by partition: from the log's start to the next offset */
     bool is_whole;                 /* they have reached the end of the topic once */
-    int64_t
-        time_ms; /* the wall time at which they last had all records; before that, at which they were begun */
+    /* The wall time at which they last had all records. Until they are whole: at which they were begun. */
+    int64_t time_ms;
     struct once_losses losses;
 };
 

@@ -16,8 +16,8 @@ struct once_copy {
     struct slice file_name; /* without its directory and its ending */
     struct sql_cluster *cluster;
     pthread_t thread;
-    struct once_copy *
-        previous; /* an ended copy that may still have the file open; this copy is one of its users. NULL: none */
+    /* An ended copy that may still have the file open; this copy is one of its users. NULL: none. */
+    struct once_copy *previous;
 
     atomic_int users;           /* it rises only under the cache's lock */
     atomic_bool has_ended;      /* it gets no more users */

@@ -16,9 +16,9 @@ struct push {
     sqlite3 *db;
     struct sql_cache rows;
     int64_t limit;
-    struct sql_offsets
-        *old_ends; /* for each input: the records before these only build the state. NULL: none do */
-    bool is_live;  /* it has caught up once */
+    /* For each input: the records before these only build the state. NULL: none do. */
+    struct sql_offsets *old_ends;
+    bool is_live; /* it has caught up once */
     int64_t flush_due_ms, notice_due_ms;
     struct sql_counts noticed;
     struct sql_error first_misfit, first_failure, first_incomplete; /* since the last notices */

@@ -1,0 +1,311 @@
+/* The queries of a file, after their input, their state or their results have lost records. */
+#include "sql/service/status.h"
+#include "tests/unit/sql/file_world.h"
+#include <stdlib.h>
+
+/* ---- what can't be continued ---- */
+
+static void delete_unread_input(struct world *w)
+{
+    add_orders(w, 4);
+    topic(w, "orders")->partitions.v[1].start = 6;
+}
+
+static void empty_input(struct world *w)
+{
+    topic(w, "orders")->is_deleted = true;
+    memory_create_topic(w->cluster, "orders", 2);
+}
+
+static void replace_input(struct world *w)
+{
+    empty_input(w);
+    add_orders(w, 30);
+}
+
+/* Simulates a topic that was created again with the same records, and four more. Only its id reveals that. */
+static void change_input_id(struct world *w)
+{
+    topic(w, "orders")->id.b[15]++;
+    add_orders(w, 4);
+}
+
+static void restore_input(struct world *w)
+{
+    change_input_id(w);
+    topic(w, "orders")->is_restored = true;
+}
+
+static void restore_other_input(struct world *w)
+{
+    replace_input(w);
+    restore_input(w);
+}
+
+static void delete_state(struct world *w)
+{
+    topic(w, STATE_TOPIC)->is_deleted = true;
+}
+
+static void empty_state(struct world *w)
+{
+    delete_state(w);
+    memory_create_topic(w->cluster, STATE_TOPIC, 1);
+}
+
+static void delete_position(struct world *w)
+{
+    memory_append(w->cluster, STATE_TOPIC, 0, -1, "#position 0 1", NULL);
+}
+
+static void write_newer_checkpoint(struct world *w)
+{
+    memory_append(w->cluster, STATE_TOPIC, 0, -1, "#checkpoint", "3 0");
+}
+
+static void write_state_of_0_2_0(struct world *w)
+{
+    empty_state(w);
+    memory_append(w->cluster, STATE_TOPIC, 0, -1, "#definition", ":{\"version\":1}");
+    memory_append(w->cluster, STATE_TOPIC, 0, -1, "#checkpoint", "1 e5f104c3cc85eab8");
+}
+
+static void delete_results(struct world *w)
+{
+    topic(w, "totals")->is_deleted = true;
+}
+
+static void empty_results(struct world *w)
+{
+    delete_results(w);
+    memory_create_topic(w->cluster, "totals", 2);
+}
+
+static const struct {
+    void (*change)(struct world *w);
+    const char *error;
+} losses[] = {
+    {delete_unread_input, "offsets 5 to 5 of partition 1 of orders were deleted"},
+    {empty_input, "created again"},
+    {replace_input, "created again"},
+    {change_input_id, "created again"},
+    {restore_other_input, "created again"},
+    {delete_state, "has records already"},
+    {empty_state, "has records already"},
+    {delete_position, "damaged"},
+    {write_newer_checkpoint, "newer version"},
+    {write_state_of_0_2_0, "0.2.0, or write to another topic. To start over"},
+    {delete_results, "was deleted"},
+    {empty_results, "was deleted"},
+};
+
+/* A query whose results would be wrong says why, and can start over once its two topics are deleted. */
+TEST_EACH(sql_persistent, query_refuses_to_continue_after_a_loss, losses)
+{
+    struct world *w = world_new(1, 10);
+
+    CHECK_STR(run(w, TOTALS), "");
+    row->change(w);
+    CHECK_FAILS(w, TOTALS, row->error);
+    CHECK(!w->sql->error.retriable);
+
+    if (topic(w, STATE_TOPIC))
+        delete_state(w);
+    if (topic(w, "totals"))
+        delete_results(w);
+    add_orders(w, 3);
+    CHECK_STR(run(w, TOTALS), "");
+    check_totals(w);
+    world_drop(w);
+}
+
+/* ---- gaps ---- */
+
+#define COUNTED "SELECT sum(n) FROM latest('totals')"
+
+/* Runs the file, which must stop at a gap. Returns the file with the statement that the error names. */
+static const char *accept_gap(struct world *w, const char *file)
+{
+    const char *statement = strstr(run(w, file), "RESUME CTAS_TOTALS_0 ACCEPT GAP '");
+
+    CHECK(statement);
+    return arena_printf(&w->arena, "%s%.*s;", file, (int)strcspn(statement, "."), statement);
+}
+
+static void shrink_input(struct world *w)
+{
+    topic(w, "orders")->is_deleted = true;
+    memory_create_topic(w->cluster, "orders", 1);
+    memory_append(w->cluster, "orders", 0, -1, NULL, "{\"shop\":\"s0\"}");
+}
+
+/* The backup lacked the last record of one partition. */
+static void restore_shorter_input(struct world *w)
+{
+    topic(w, "orders")->id.b[15]++;
+    topic(w, "orders")->is_restored = true;
+    topic(w, "orders")->partitions.v[1].n--;
+    topic(w, "orders")->partitions.v[1].end--;
+}
+
+static const struct {
+    void (*change)(struct world *w);
+    int counted;
+    const char *logged;
+} gaps[] = {
+    {delete_unread_input, 13, "offsets 5 to 5 of partition 1 of orders"},
+    {empty_input, 10, "created again"},
+    {replace_input, 40, "created again"},
+    {change_input_id, 24, "created again"},
+    {shrink_input, 11, "created again"},
+    {restore_shorter_input, 10, "The next offset to read is 4"},
+};
+
+/* The statement in the error lets the query go on with its totals. The log has the gap once, and the report keeps it. */
+TEST_EACH(sql_persistent, accepted_gap_keeps_the_state, gaps)
+{
+    struct world *w = world_new(1, 10);
+    struct sql_reports reports;
+
+    CHECK_STR(run(w, TOTALS), "");
+    row->change(w);
+    CHECK_STR(run(w, accept_gap(w, TOTALS)), "");
+    memory_append(w->cluster, "orders", 0, -1, NULL, "{\"shop\":\"s0\"}");
+    CHECK_STR(run(w, TOTALS), "");
+    CHECK_EQ(atoi(run(w, COUNTED)), row->counted + 1);
+    CHECK_STR(run(w, "SELECT level FROM ksql_processing_log"), "WARN");
+    CHECK(strstr(run(w, "SELECT reason FROM ksql_processing_log"), row->logged));
+    CHECK(sql_status_read(w->cluster, &w->arena, SQL_DEFAULT_SERVICE_ID, &reports, &w->sql->error));
+    CHECK(strstr(sql_status_find(&reports, STATE_TOPIC)->accepted_gaps, row->logged));
+    world_drop(w);
+}
+
+/* A statement fits its gap while retention makes that longer. It fits neither a later gap nor a new topic. */
+TEST(sql_persistent, statement_accepts_only_its_own_gap)
+{
+    struct world *w = world_new(1, 10);
+
+    CHECK_STR(run(w, TOTALS), "");
+    delete_unread_input(w);
+
+    const char *file = accept_gap(w, TOTALS);
+
+    topic(w, "orders")->partitions.v[1].start = 7;
+    CHECK_STR(run(w, file), "");
+    add_orders(w, 2);
+    topic(w, "orders")->partitions.v[1].start = 8;
+    file = accept_gap(w, file);
+    change_input_id(w);
+    CHECK_FAILS(w, file, "created again");
+    CHECK_STR(run(w, COUNTED), "12");
+    CHECK_FAILS(w, TOTALS "RESUME CTAS_TOTALS_0 ACCEPT GAP 'all'", "no gap's name");
+    world_drop(w);
+}
+
+/* A query that meets the gap while it runs names the statement, too. */
+TEST(sql_persistent, running_query_names_its_gap)
+{
+    struct world *w = world_new(1, 10);
+
+    w->event = delete_unread_input;
+    CHECK_STR(run(w, accept_gap(w, TOTALS)), "");
+    CHECK_STR(run(w, COUNTED), "13");
+    world_drop(w);
+}
+
+/* At whichever call the process ends, the gap is logged once, and each record behind it counts once. */
+TEST_LONG(sql_persistent, gap_is_accepted_exactly_once)
+{
+    bool is_idle = false;
+
+    for (int call = 1; !is_idle; call += 2) {
+        struct world *w = world_new(1, 10);
+
+        w->options.state_dir = NULL;
+        CHECK_STR(run_for(w, TOTALS, 1000), "");
+        change_input_id(w);
+
+        const char *file = accept_gap(w, TOTALS);
+
+        w->event = crash;
+        w->event_call = w->cluster->calls + call;
+        CHECK_STR(run_for(w, file, 1000), "");
+        is_idle = w->event != NULL;
+        w->event = NULL;
+        CHECK_STR(run_for(w, file, 1000), "");
+        CHECK_STR(run(w, COUNTED "; SELECT count(*) FROM ksql_processing_log"), "24; 1");
+        world_drop(w);
+    }
+}
+
+/* ---- topics that are replaced ---- */
+
+static void replace_input_during_pause(struct world *w)
+{
+    for (int i = 0; i < 2; i++)
+        topic(w, "orders")->partitions.v[i] = (struct memory_partition){0};
+    add_orders(w, 30);
+    w->cluster->now_ms += 60000;
+}
+
+/* Nothing is committed from a topic that was replaced while the process was paused, though its reader hasn't noticed that. */
+TEST(sql_persistent, input_is_checked_after_a_pause)
+{
+    struct world *w = world_new(1, 10);
+
+    w->event = replace_input_during_pause;
+    CHECK_FAILS(w, TOTALS, "created again");
+    CHECK_STR(run(w, "SELECT sum(n) FROM latest('totals')"), "10");
+    world_drop(w);
+}
+
+/* Nothing is committed from a topic that was replaced between two fetches. */
+TEST(sql_persistent, input_id_is_checked_before_each_commit)
+{
+    struct world *w = world_new(1, 10);
+
+    w->event = change_input_id;
+    CHECK_FAILS(w, TOTALS, "created again");
+    CHECK_STR(run(w, "SELECT sum(n) FROM latest('totals')"), "10");
+    world_drop(w);
+}
+
+/* A query follows its input through a restore, which changes the id. */
+TEST(sql_persistent, query_continues_with_a_restored_input)
+{
+    struct world *w = world_new(1, 10);
+
+    w->event = restore_input;
+    CHECK_STR(run(w, TOTALS), "");
+    check_totals(w);
+    world_drop(w);
+}
+
+/* A query runs while brokers report no topic id. It stores the first id that they report, and remembers it if they stop. */
+TEST(sql_persistent, query_continues_without_ids)
+{
+    struct world *w = world_new(1, 10);
+
+    for (int i = 0; i < 3; i++) {
+        topic(w, "orders")->id = (struct uuid){{i == 1}};
+        add_orders(w, 4);
+        CHECK_STR(run(w, TOTALS), "");
+        check_totals(w);
+    }
+    change_input_id(w);
+    CHECK_FAILS(w, TOTALS, "created again");
+    world_drop(w);
+}
+
+/* If a query's input is created again before the query has read anything, it reads all of the new topic. */
+TEST(sql_persistent, empty_input_may_be_replaced)
+{
+    struct world *w = world_new(1, 0);
+
+    w->event = change_input_id;
+    CHECK_STR(run(w, "CREATE STREAM s (id INT) WITH (kafka_topic = 'orders', value_format = 'JSON'); CREATE "
+                     "STREAM a AS SELECT id FROM s"),
+              "");
+    CHECK_STR(run(w, "SELECT count(*) FROM `A`"), "4");
+    world_drop(w);
+}

@@ -20,10 +20,10 @@ def wait_for_results(command, broker, topic, count):
 
 
 def test_the_fields_of_all_versions_are_columns(broker, topic):
-    """In scans, joins and push queries."""
+    """In scans, joins and push queries. The old record has the default of the new field."""
     old, new, text = register(broker, topic, user(NAME)), register(broker, topic, user(NAME, AGE)), register(broker, "text", "string")
     create_topic(broker, topic, [Record(framed(old, b"\2A"), framed(text, b"\2B")), Record(framed(new, b"\2B\4"), framed(text, b"\2C"))])
-    rows = [{"ROWKEY": "B", "name": "A", "age": None}, {"ROWKEY": "C", "name": "B", "age": 2}]
+    rows = [{"ROWKEY": "B", "name": "A", "age": 0}, {"ROWKEY": "C", "name": "B", "age": 2}]
     for ending in "", "EMIT CHANGES LIMIT 2":
         assert query(broker, f"SELECT * FROM {topic} {ending}") == rows
     assert query(broker, f"SELECT b.name AS n FROM {topic} a JOIN LATEST('{topic}') b ON b.ROWKEY = a.name") == [{"N": "A"}]

@@ -98,8 +98,8 @@ extern const struct http_protocol http1_protocol;
 /* ---- For the protocols. Each exchange_on_*() may free the exchange ---- */
 
 void http_conn_abort(struct http_conn *c);
-void http_conn_set_idle(
-    struct http_conn *c); /* starts the time limit for the next request, if there is none now */
+/* Starts the time limit for the next request, if there is none now. */
+void http_conn_set_idle(struct http_conn *c);
 /* The result may be aborted already, for lack of a place. */
 struct exchange *exchange_new(struct http_conn *c, int32_t stream_id);
 void exchange_on_head(struct exchange *x);

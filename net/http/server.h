@@ -71,10 +71,10 @@ void http_stop(struct http *h, struct msg *call);
 void http_drop(struct http *h);
 
 bool http_peer_name(const struct http_request *r, struct bytes *to); /* stream_peer_name(), inside admit() */
-bool http_waits_for_client(
-    const struct http_request *r); /* to send the body before the response, or to read the response */
-void http_abort(
-    struct http_request *r); /* closes its connection or stream; the request ends in a later callback */
+/* For the body, before the response has begun, or for the client to read the response. */
+bool http_waits_for_client(const struct http_request *r);
+/* Closes its connection or stream; the request ends in a later callback. */
+void http_abort(struct http_request *r);
 /* For a serve() that takes long: `on_gone` runs if the client closes its half of the connection, or resets the stream, before the
  * response begins. It must not respond. */
 void http_watch_client(struct http_request *r, void (*on_gone)(struct http_request *r));

@@ -36,8 +36,8 @@ bool sql_rest_fail(struct sql_job *job, struct sql_rest_error error);
 bool sql_rest_read_arguments(struct sql_job *job, struct slice *statements);
 /* The same for the first line of /inserts-stream. */
 bool sql_rest_read_target(struct sql_job *job, struct slice line, struct slice *target);
-bool sql_rest_accepts_lines(
-    const struct sql_job *job); /* at the endpoints whose default is SQL_REST_DELIMITED */
+/* For the endpoints whose default is SQL_REST_DELIMITED. */
+bool sql_rest_accepts_lines(const struct sql_job *job);
 const char *sql_rest_statement_text(struct arena *a, struct slice text); /* with its semicolon */
 
 void sql_rest_ksql(struct sql_job *job);

@@ -221,3 +221,21 @@ def test_result_that_is_too_large_goes_to_the_log(node, tmp_path):
     process.wait_until("it has logged two", lambda: query(node, log) == [{"O": 0}, {"O": 1}])
     process.stop()
     assert "max.message.bytes" in node.weir("sql", "INSERT INTO wide (ROWVAL) VALUES (LPAD('', 5000, 'x'))", code=1).stderr
+
+
+def test_state_beyond_the_memory_flag_goes_to_the_file(node, tmp_path):
+    """With the default memory, the file would get these 2 MB only half a minute after the last count."""
+    keys = 2000
+    clients.create_topic(node, "wide")
+    producer = clients.producer(node)
+    for number in range(2 * keys):
+        producer.produce("wide", "{}", key=str(number % keys).ljust(1000))
+    producer.flush()
+    (tmp_path / "count.sql").write_text("""CREATE STREAM wide (k STRING KEY, v INT) WITH (kafka_topic='wide', value_format='JSON');
+        CREATE TABLE wide_counts AS SELECT k, count(*) AS n FROM wide GROUP BY k;""")
+    process = Process(tmp_path / "count", [WEIR, "sql", "--bootstrap-server", node.bootstrap, "--file", tmp_path / "count.sql", "--state-dir",
+                                           tmp_path / "state", "--statestore-cache-max-bytes", 500_000]).start().wait_for_output("running from")
+    process.wait_until("it has counted each key twice",
+                       lambda: query(node, "SELECT count(*) AS n FROM records('WIDE_COUNTS') WHERE rowvalue_text LIKE '%2%'") == [{"N": keys}])
+    assert sum(path.stat().st_size for path in (tmp_path / "state").iterdir()) > 1_000_000
+    process.stop()

@@ -113,7 +113,7 @@ static void limit_combining(struct sql_flow *f, int64_t timestamp)
 {
     f->pending_from_ms = MIN(f->pending_from_ms, timestamp);
     f->pending_to_ms = MAX(f->pending_to_ms, timestamp);
-    if (f->state.rows->pending.n == 0 ||
+    if (!sql_cache_has_pending(f->state.rows) ||
         (uint64_t)f->pending_to_ms - (uint64_t)f->pending_from_ms >= COMBINED_MS) {
         sql_cache_release(f->state.rows);
         f->pending_from_ms = f->pending_to_ms = timestamp;

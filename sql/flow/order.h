@@ -14,9 +14,9 @@ struct sql_key_order {
 
 void sql_entries_sort(struct sql_entries *entries);
 
-void sql_key_order_add(struct sql_key_order *o, struct heap *heap,
-                       struct sql_entry *entry); /* it isn't in the order */
-void sql_key_order_remove(struct sql_key_order *o, struct heap *heap, struct sql_entry *entry); /* it is */
-struct sql_entry *sql_key_order_next(const struct sql_key_order *o,
-                                     struct slice key); /* the first with a greater key, or NULL */
+/* An entry that is added mustn't be in the order, and one that is removed must be. */
+void sql_key_order_add(struct sql_key_order *o, struct heap *heap, struct sql_entry *entry);
+void sql_key_order_remove(struct sql_key_order *o, struct heap *heap, struct sql_entry *entry);
+/* Returns the first entry with a greater key, or NULL. */
+struct sql_entry *sql_key_order_next(const struct sql_key_order *o, struct slice key);
 void sql_key_order_drop(struct sql_key_order *o, struct heap *heap);

@@ -29,10 +29,10 @@ struct sql_driver {
 
     struct sql_merge *merge;
     struct sql_flow *flow;
-    const struct sql_merged
-        *current; /* the record that is in the flow, or has caused its unfinished work; NULL: none */
-    struct sql_merged
-        stored_cause; /* `current`, if an earlier run has read that record. It has no key, value or row */
+    /* The record that is in the flow, or has caused its unfinished work. NULL: none. */
+    const struct sql_merged *current;
+    /* That record, if an earlier run has read it. It has no key, value or row. */
+    struct sql_merged stored_cause;
     struct sql_counts counts;
     int64_t refresh_due_ms, pause_due_ms;
     int64_t finish_due_ms; /* 0: it has seen no interruption */

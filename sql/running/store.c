@@ -250,7 +250,7 @@ static bool send_row(struct sql_cache *rows, struct slice key, struct slice valu
 
 bool sql_store_has_changes(const struct sql_store *s)
 {
-    return s->has_sent || s->rows.unsent.n > 0;
+    return s->has_sent || sql_cache_has_unsent(&s->rows);
 }
 
 bool sql_store_commit(struct sql_store *s, struct sql_error *e)

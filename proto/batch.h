@@ -26,6 +26,7 @@
  * Always: no input causes an out-of-bounds read, and no length field alone causes an allocation. */
 #pragma once
 #include "base/compression/codec.h"
+#include "proto/schema_id.h"
 
 enum {
     BATCH_HEAD = 61,   /* bytes before the records */
@@ -115,11 +116,12 @@ bool record_header_next(struct slice *rest, struct slice *key, struct slice *val
 
 /* ---- validating a client's batch before the append ---- */
 enum record_field { RECORD_KEY, RECORD_VALUE, RECORD_FIELDS };
-/* The schemas that a key or a value may have. Unless it is null, it must begin with a zero byte and one of these ids. */
+/* The schemas that a key or a value may have. Unless it is null, its record must name one of these (schema_id.h). */
 struct schema_ids {
     const char *subject;
     const int32_t *v; /* ascending */
     int32_t n;
+    const struct uuid *guids; /* ascending too; NULL: they aren't known */
 };
 struct batch_rules {
     int16_t produce_version;
@@ -145,7 +147,8 @@ struct batch_fault {
         FAULT_KEY_SCHEMA,
         FAULT_VALUE_SCHEMA
     } what;
-    int64_t value; /* the timestamp, the offset delta, or the schema id (-1: it has none) */
+    int64_t value; /* the timestamp, or the offset delta */
+    struct schema_id schema;
 };
 struct batch_checked {
     struct batch_view batch;

@@ -9,10 +9,14 @@
 #include "base/check.h"
 #include "proto/batch.h"
 #include "proto/bigend.h"
+#include "proto/order.h"
 #include "proto/varint.h"
 #include <inttypes.h>
+#include <stdlib.h>
 
-enum { SCHEMA_PREFIX = 5 /* a zero byte, and the id */, NO_SCHEMA_ID = -1 };
+enum { SCHEMA_PREFIX = SCHEMA_GUID_BYTES };
+_Static_assert(sizeof(VALUE_SCHEMA_HEADER) - 1 <= SCHEMA_PREFIX,
+               "a header's name is compared within its prefix");
 
 struct walk {
     const uint8_t *p;
@@ -40,7 +44,21 @@ struct record_info {
     int32_t offset_delta;
     int32_t len; /* without the length field */
     struct field key, value;
+    struct schema_header {
+        bool exists;
+        struct schema_id id;
+    } schema_headers[RECORD_FIELDS];
 };
+
+static inline void note_header(struct record_info *w, struct field name, struct field value)
+{
+    const struct slice text = slice_of(name.p, (size_t)name.len);
+    const bool is_key = slice_eq(text, SLICE(KEY_SCHEMA_HEADER));
+
+    if (is_key || slice_eq(text, SLICE(VALUE_SCHEMA_HEADER)))
+        w->schema_headers[is_key ? RECORD_KEY : RECORD_VALUE] = (struct schema_header){
+            value.len >= 0, schema_id_read(slice_of(value.p, value.len < 0 ? 0 : (size_t)value.len), true)};
+}
 
 /* ---- the general path ---- */
 
@@ -78,7 +96,7 @@ static inline bool skip_field(const uint8_t **p, const uint8_t *end, int32_t min
 static inline bool parse_any_record(const uint8_t *p, const uint8_t *end, struct record_info *w)
 {
     int32_t headers_n;
-    struct field header;
+    struct field name, value;
 
     if (p == end)
         return false;
@@ -87,9 +105,11 @@ static inline bool parse_any_record(const uint8_t *p, const uint8_t *end, struct
         !skip_field(&p, end, -1, &w->key) || !skip_field(&p, end, -1, &w->value) ||
         !read_zigzag32(&p, end, &headers_n) || headers_n < 0)
         return false;
-    for (int32_t i = 0; i < headers_n; i++)
-        if (!skip_field(&p, end, 0, &header) || !skip_field(&p, end, -1, &header))
+    for (int32_t i = 0; i < headers_n; i++) {
+        if (!skip_field(&p, end, 0, &name) || !skip_field(&p, end, -1, &value))
             return false;
+        note_header(w, name, value);
+    }
     return p == end;
 }
 
@@ -219,14 +239,16 @@ static enum err stream_skip_field(struct walk *k, int64_t *left, int64_t min_len
 }
 
 /* Skips at most `n` headers that lie wholly in this piece and in the record, and returns how many. */
-static int64_t headers_skip(struct walk *k, int64_t *left, int64_t n)
+static int64_t headers_skip(struct walk *k, int64_t *left, int64_t n, struct record_info *w)
 {
     const uint8_t *p = k->p, *done = p, *end = k->end - p < *left ? k->end : p + *left;
     int64_t i = 0;
-    struct field header;
+    struct field name, value;
 
-    for (; i < n && skip_field(&p, end, 0, &header) && skip_field(&p, end, -1, &header); i++)
+    for (; i < n && skip_field(&p, end, 0, &name) && skip_field(&p, end, -1, &value); i++) {
+        note_header(w, name, value);
         done = p;
+    }
     *left -= done - k->p;
     k->p = done;
     return i;
@@ -236,8 +258,8 @@ static enum err stream_parse_record(struct walk *k, struct record_info *w)
 {
     int64_t left = VARINT32_MAX;
     int64_t headers_n, delta;
-    uint8_t attributes, prefix[SCHEMA_PREFIX];
-    struct field header;
+    uint8_t attributes, name_prefix[SCHEMA_PREFIX], value_prefix[SCHEMA_PREFIX];
+    struct field name, value;
     enum err err = stream_read_zigzag(k, &left, VARINT32_MAX, &left);
 
     w->len = (int32_t)left;
@@ -260,12 +282,14 @@ static enum err stream_parse_record(struct walk *k, struct record_info *w)
     if (!err && headers_n < 0)
         err = E_INVALID_RECORD;
     for (int64_t i = 0; !err && i < headers_n; i++) {
-        i += headers_skip(k, &left, headers_n - i);
+        i += headers_skip(k, &left, headers_n - i, w);
         if (i == headers_n)
             break;
-        err = stream_skip_field(k, &left, 0, prefix, &header);
+        err = stream_skip_field(k, &left, 0, name_prefix, &name);
         if (!err)
-            err = stream_skip_field(k, &left, -1, prefix, &header);
+            err = stream_skip_field(k, &left, -1, value_prefix, &value);
+        if (!err)
+            note_header(w, name, value);
     }
     return !err && left != 0 ? E_INVALID_RECORD : err;
 }
@@ -275,6 +299,7 @@ static inline enum err parse_next_record(struct walk *k, struct record_info *w)
     const uint8_t *p = k->p;
     int32_t len;
 
+    w->schema_headers[RECORD_KEY].exists = w->schema_headers[RECORD_VALUE].exists = false;
     if (k->end - p >= FAST_OVERREAD && (p = read_short_zigzag(p, &len)) && len >= 0 &&
         len <= k->end - p - FAST_OVERREAD && parse_simple_record(p, p + len, w)) {
         k->p = p + len;
@@ -308,24 +333,41 @@ static bool is_timestamp_in_range(const struct batch_rules *r, int64_t timestamp
     return age <= r->before_max_ms && (age >= 0 || age >= -r->after_max_ms);
 }
 
-static inline int64_t schema_id_of(struct field f)
+static inline struct schema_id schema_id_of(const struct record_info *w, enum record_field field)
 {
-    return f.len >= SCHEMA_PREFIX && f.p[0] == 0 ? (int64_t)get_be32(f.p + 1) : NO_SCHEMA_ID;
+    const struct field f = field == RECORD_KEY ? w->key : w->value;
+
+    return w->schema_headers[field].exists ? w->schema_headers[field].id
+                                           : schema_id_read(slice_of(f.p, (size_t)f.len), false);
 }
 
-static inline bool has_valid_schema(const struct schema_ids *ids, struct field f)
+static inline bool has_valid_schema(const struct batch_rules *r, const struct record_info *w,
+                                    enum record_field field)
 {
-    if (!ids || f.len < 0)
+    const struct schema_ids *ids = r->schemas[field];
+
+    if (!ids || (field == RECORD_KEY ? w->key : w->value).len < 0)
         return true;
 
-    const int64_t id = schema_id_of(f);
+    const struct schema_id id = schema_id_of(w, field);
     const int32_t *at = ids->v;
 
-    if (ids->n > 0 && at[ids->n - 1] == id) /* most records have the latest schema */
+    if (id.number == 0)
+        return ids->guids && !uuid_is_zero(id.guid) &&
+               bsearch(&id.guid, ids->guids, (size_t)ids->n, sizeof(id.guid), compare_uuids);
+    if (ids->n > 0 && at[ids->n - 1] == id.number) /* most records have the latest schema */
         return true;
     for (int32_t n = ids->n; n > 1; n -= n / 2)
-        at += at[n / 2] <= id ? n / 2 : 0;
-    return ids->n > 0 && *at == id;
+        at += at[n / 2] <= id.number ? n / 2 : 0;
+    return ids->n > 0 && *at == id.number;
+}
+
+static void add_schema_fault(struct batch_checked *out, int32_t index, const struct record_info *w,
+                             enum record_field field)
+{
+    fault_add(out, index, field == RECORD_KEY ? FAULT_KEY_SCHEMA : FAULT_VALUE_SCHEMA, 0);
+    if (out->faults_n <= BATCH_FAULTS_MAX)
+        out->faults[out->faults_n - 1].schema = schema_id_of(w, field);
 }
 
 /* Reports at most one fault for each record, in the order of Kafka's checks. */
@@ -337,10 +379,10 @@ static inline void record_check(const struct batch_rules *r, struct batch_checke
         fault_add(out, index, FAULT_OFFSET, w->offset_delta);
     else if (r->compacted && w->key.len < 0)
         fault_add(out, index, FAULT_KEY, 0);
-    else if (!has_valid_schema(r->schemas[RECORD_KEY], w->key))
-        fault_add(out, index, FAULT_KEY_SCHEMA, schema_id_of(w->key));
-    else if (!has_valid_schema(r->schemas[RECORD_VALUE], w->value))
-        fault_add(out, index, FAULT_VALUE_SCHEMA, schema_id_of(w->value));
+    else if (!has_valid_schema(r, w, RECORD_KEY))
+        add_schema_fault(out, index, w, RECORD_KEY);
+    else if (!has_valid_schema(r, w, RECORD_VALUE))
+        add_schema_fault(out, index, w, RECORD_VALUE);
     else if (!r->append_time && timestamp != -1) {
         if (is_timestamp_in_range(r, timestamp))
             return;
@@ -509,13 +551,17 @@ enum err batch_check(const struct batch_rules *rules, struct codec_cache *cache,
 static void schema_fault_text(const struct batch_fault *f, const char *field, const char *subject,
                               struct bytes *out)
 {
+    char text[GUID_TEXT_LEN + 1];
+
     bytes_printf(out, "The %s of record %d ", field, f->index);
-    if (f->value == NO_SCHEMA_ID)
-        bytes_printf(out, "doesn't begin with a schema id; the topic requires one of the subject '%s'",
+    if (schema_id_is_none(f->schema))
+        bytes_printf(out,
+                     "doesn't begin with a schema id; the topic requires one of "
+                     "the subject '%s'",
                      subject);
     else
-        bytes_printf(out, "has the id %" PRId64 ", which isn't a schema of the subject '%s'", f->value,
-                     subject);
+        bytes_printf(out, "has the id %s, which isn't a schema of the subject '%s'",
+                     schema_id_text(f->schema, text), subject);
 }
 
 void batch_fault_text(const struct batch_rules *rules, const struct batch_fault *f, struct bytes *out)

@@ -47,17 +47,31 @@ bool schema_can_read(struct schema_work *w, const struct schema *reader, const s
     return reader->format->can_read(w, reader, writer) && !w->exceeded;
 }
 
-int32_t schema_frame_id(struct slice data)
+struct schema_frame schema_frame_read(struct slice data, struct slice header, struct arena *a)
 {
-    if (data.len < SCHEMA_FRAME_BYTES || data.p[0] != 0 || data.p[1] > INT8_MAX)
-        return -1;
-    return data.p[1] << 24 | data.p[2] << 16 | data.p[3] << 8 | data.p[4];
+    const struct slice from = header.p ? header : data;
+    const struct schema_id id = schema_id_read(from, header.p);
+    const size_t id_bytes = id.number ? SCHEMA_NUMBER_BYTES : SCHEMA_GUID_BYTES;
+
+    if (!data.p || schema_id_is_none(id))
+        return (struct schema_frame){0};
+
+    const struct slice rest = slice_of(from.p + id_bytes, from.len - id_bytes);
+
+    if (!header.p || rest.len == 0)
+        return (struct schema_frame){id, header.p ? data : rest, !header.p && data.len == sizeof(int64_t)};
+
+    uint8_t *joined = arena_alloc(a, rest.len + data.len); /* protobuf's message indexes, and the message */
+
+    slice_copy_to(joined, rest);
+    slice_copy_to(joined + rest.len, data);
+    return (struct schema_frame){.id = id, .payload = slice_of(joined, rest.len + data.len)};
 }
 
 void schema_frame_add(struct bytes *out, int32_t id)
 {
-    const uint8_t frame[SCHEMA_FRAME_BYTES] = {0, (uint8_t)(id >> 24), (uint8_t)(id >> 16),
-                                               (uint8_t)(id >> 8), (uint8_t)id};
+    const uint8_t frame[SCHEMA_NUMBER_BYTES] = {0, (uint8_t)(id >> 24), (uint8_t)(id >> 16),
+                                                (uint8_t)(id >> 8), (uint8_t)id};
 
     bytes_add(out, frame, sizeof(frame));
 }

@@ -5,6 +5,7 @@
  *         also on another thread. Its imports must outlive it. Output is charged as steps, so it is bounded too.
  * Errors: NULL or false, and schema_why() says why. `out` may then have a part of the result. */
 #pragma once
+#include "proto/schema_id.h"
 #include "schema/work.h"
 
 enum schema_type { SCHEMA_AVRO, SCHEMA_PROTOBUF, SCHEMA_JSON, SCHEMA_TYPES };
@@ -67,8 +68,13 @@ const struct schema *schema_parse(struct schema_work *w, enum schema_type type,
                                   const struct schema_source *source);
 bool schema_can_read(struct schema_work *w, const struct schema *reader, const struct schema *writer);
 
-/* ---- Confluent's framing of a key or value: a zero, the id in four bytes, and the payload ---- */
+/* ---- Confluent's framing of a key or a value (proto/schema_id.h) ---- */
 
-enum { SCHEMA_FRAME_BYTES = 5 };
-int32_t schema_frame_id(struct slice data); /* negative: it has no such frame */
+struct schema_frame {
+    struct schema_id id;  /* none: the record names no schema */
+    struct slice payload; /* for decode() */
+    bool may_be_long;     /* the id is the beginning of 8 bytes, which may as well be one of Java's longs */
+};
+/* `header` is the value of the record's last schema header for this key or value, or null. The payload points into `data` or the arena. */
+struct schema_frame schema_frame_read(struct slice data, struct slice header, struct arena *a);
 void schema_frame_add(struct bytes *out, int32_t id);

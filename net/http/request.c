@@ -65,6 +65,15 @@ static struct slice percent_decode(struct slice text, uint8_t plus, struct arena
     return slice_of(out, n);
 }
 
+bool http_next_parameter(struct http_request *r, struct slice *rest, struct slice *name, struct slice *value)
+{
+    if (!slice_cut(rest, '&', value))
+        return false;
+    (void)slice_cut(value, '=', name);
+    *value = percent_decode(*value, ' ', &r->arena);
+    return true;
+}
+
 struct slice http_parameter(struct http_request *r, const char *name)
 {
     struct slice rest = r->query, value, key;

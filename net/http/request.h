@@ -28,6 +28,8 @@ struct slice http_host(const struct http_request *r);
 bool http_is_from_browser(const struct http_request *r);
 /* The decoded value of a parameter in the query. Null: there is no such parameter. */
 struct slice http_parameter(struct http_request *r, const char *name);
+/* Takes the next parameter off `rest`, which begins as the query. False: none is left. */
+bool http_next_parameter(struct http_request *r, struct slice *rest, struct slice *name, struct slice *value);
 bool http_path_matches(const char *pattern, struct slice path); /* see struct http_route */
 /* The decoded part of the path that stands where `pattern` has `name`, such as "{subject}". Null: the pattern has no such part. */
 struct slice http_path_part(struct http_request *r, const char *pattern, const char *name);

@@ -1,8 +1,10 @@
 # A broker asks the leader of _schemas, on behalf of a client of the schema registry. broker/services/registry/state/registry.h says
 # which fields each Operation uses.
 # ErrorCode is that of a coordinator. MayHaveWritten says that the operation may take effect despite it.
-# Status is 0, or an error_code of the REST API. References is JSON, and Extras are further members of a JSON object.
-api Registry key=28685 versions=0 flexible=0+ listeners=broker
+# Status is 0, or an error_code of the REST API. References is JSON, and Extras are the members metadata and
+# ruleSet of a JSON object. Settings is a JSON object, or empty.
+# Version 1 came with weir 0.4.0. No field of its request is ignorable, so an older leader gets no request that it would misread.
+api Registry key=28685 versions=0-1 flexible=0+ listeners=broker
 
 request
     Operation       int8    0+
@@ -27,6 +29,9 @@ request
     Level           int8    0+
     Mode            int8    0+
     Normalize       int8    0+
+    Extras          bytes   1+
+    Settings        bytes   1+
+    Guid            uuid    1+
 
 response
     ErrorCode       int16      0+
@@ -41,6 +46,10 @@ response
     NextSubject     bytes?     0+  default=null
     NextSkip        int32      0+
     Ids             []int32    0+
+    Guids           []uuid     1+  ignorable
+    LastId          int32      1+  ignorable
+    Settings        bytes      1+  ignorable
+    AcceptsFlaws    bool       1+  ignorable
     Entries         []Entry    0+
         Roles       int8       0+
         Subject     bytes      0+
@@ -51,3 +60,4 @@ response
         Text        bytes      0+
         References  bytes      0+
         Extras      bytes      0+
+        Guid        uuid       1+  ignorable

@@ -11,9 +11,12 @@ struct sql_schema {
     int32_t id;
     enum schema_type type;
     const struct schema *parsed; /* NULL: the registry has no such id or subject */
+    bool has_rules;
 };
-/* Cached. */
+/* These two are cached. */
 bool sql_registry_by_id(struct sql_cluster *c, int32_t id, struct sql_schema *out, struct sql_error *e);
+bool sql_registry_by_guid(struct sql_cluster *c, struct uuid guid, struct sql_schema *out,
+                          struct sql_error *e);
 bool sql_registry_latest(struct sql_cluster *c, const char *subject, struct sql_schema *out,
                          struct sql_error *e);
 bool sql_registry_add(struct sql_cluster *c, const char *subject, enum schema_type type, struct slice text,

@@ -124,12 +124,15 @@ static bool use_own_schema(struct codec *c, struct side *p, struct sql_coding *c
 
 /* Returns the schema's format. No record may be skipped for lack of a registry or a right, because both can be mended.
  * But a record with an id from somebody else's subject must not stop the query. */
-static const struct sql_format *use_schema(struct codec *c, const struct side *p, int32_t id,
+static const struct sql_format *use_schema(struct codec *c, const struct side *p, struct schema_frame frame,
                                            struct sql_coding *coding, struct sql_error *e)
 {
     struct sql_schema schema = {0}, reader = {0};
+    char text[GUID_TEXT_LEN + 1];
 
-    if (id > 0 && !sql_schema_find_reader(c->cluster, p->serde, id, &schema, &reader, e)) {
+    if (!sql_frame_find_number(c->cluster, &frame, e) ||
+        (frame.id.number &&
+         !sql_schema_find_reader(c->cluster, p->serde, frame.id.number, &schema, &reader, e))) {
         const char *subject = sql_part_subject(coding->work.arena, c->source, p->which);
 
         if (p->format->uses_registry &&
@@ -142,12 +145,12 @@ static const struct sql_format *use_schema(struct codec *c, const struct side *p
 
     coding->schema = schema.parsed;
     coding->reader = reader.id == schema.id ? NULL : reader.parsed;
-    if (id <= 0)
+    if (schema_id_is_none(frame.id))
         sql_fail(e, "the %s doesn't begin with the id of a schema, as the format %s does",
                  sql_part_name(p->which), p->format->name);
     else if (!schema.parsed)
-        sql_fail(e, "the %s needs the schema with the id %d, which the registry doesn't have",
-                 sql_part_name(p->which), id);
+        sql_fail(e, "the %s needs the schema with the id %s, which the registry doesn't have",
+                 sql_part_name(p->which), schema_id_text(frame.id, text));
     else if (kind != p->serde->kind && !p->serde->is_sampled)
         sql_fail(e, "the %s has the format %s, and not %s", sql_part_name(p->which), sql_serde_name(kind),
                  p->format->name);
@@ -255,26 +258,24 @@ struct sql_unknown_field sql_decoder_unknown_field(const struct sql_decoder *d)
     return d->codec.unknown;
 }
 
-static struct slice without_frame(struct slice data)
-{
-    return slice_of(data.p + SCHEMA_FRAME_BYTES, data.len - SCHEMA_FRAME_BYTES);
-}
-
-static bool read_part(struct codec *c, struct side *p, struct slice data, struct arena *a,
-                      struct sql_value *out, struct sql_error *e)
+static bool read_part(struct codec *c, struct side *p, const struct sql_record *r, struct slice data,
+                      struct arena *a, struct sql_value *out, struct sql_error *e)
 {
     struct sql_coding coding = sql_coding_begin(a, p->serde, &p->bytes);
     const struct sql_format *format = p->format;
     const bool shows_format = p->serde->is_sampled && p->serde->kind != SQL_SERDE_KAFKA;
+    const struct schema_frame frame = shows_format || format->uses_registry
+                                          ? sql_frame_read(a, r, p->which, data)
+                                          : (struct schema_frame){0};
 
     p->bytes.len = 0;
-    if (shows_format ? schema_frame_id(data) <= 0 : p->opens_envelopes) {
+    if (shows_format ? schema_id_is_none(frame.id) : p->opens_envelopes) {
         format = &sql_json_format;
         data = sql_json_payload(a, data);
     } else if (shows_format || format->uses_registry) {
-        if (!(format = use_schema(c, p, schema_frame_id(data), &coding, e)))
+        if (!(format = use_schema(c, p, frame, &coding, e)))
             return false;
-        data = without_frame(data);
+        data = frame.payload;
     } else if (format->print_schema && !use_own_schema(c, p, &coding, e)) {
         return false;
     }
@@ -346,9 +347,9 @@ static struct sql_value read_headers(struct side *p, const struct sql_record *r,
 }
 
 /* A query of pseudo columns has taken no sample. It needs the formats only for what may be a long or a frame, or if the registry fails. */
-static bool sample_late(struct codec *c, struct slice data, struct sql_error *e)
+static bool sample_late(struct codec *c, struct sql_error *e)
 {
-    if (c->source->columns.n > 0 || c->late_sample || schema_frame_id(data) <= 0)
+    if (c->source->columns.n > 0 || c->late_sample)
         return true;
     if (!(c->late_sample = sql_source_infer(c->cluster, &c->arena, c->source->topic, e))) {
         e->retriable = !e->interrupted;
@@ -360,25 +361,26 @@ static bool sample_late(struct codec *c, struct slice data, struct sql_error *e)
 }
 
 /* Fails only if the registry does, and the source's format needs it. */
-static bool read_text(struct codec *c, struct side *p, struct slice data, struct arena *a,
-                      struct sql_value *out, struct sql_error *e)
+static bool read_text(struct codec *c, struct side *p, const struct sql_record *r, struct slice data,
+                      struct arena *a, struct sql_value *out, struct sql_error *e)
 {
-    if (data.len == sizeof(int64_t) && !sample_late(c, data, e))
+    const struct schema_frame frame = sql_frame_read(a, r, p->which, data);
+
+    if (frame.may_be_long && !sample_late(c, e))
         return false;
     struct sql_coding coding = sql_coding_begin(a, p->serde, &p->bytes);
     const bool may_be_integer =
         p->which == SQL_IN_KEY && (data.len == sizeof(int32_t) || data.len == sizeof(int64_t));
-    const int32_t id = data.len == sizeof(int64_t) && !p->format->uses_registry ? 0 : schema_frame_id(data);
     struct sql_schema schema = {0};
 
     *out = SQL_NULL_VALUE;
     p->bytes.len = 0;
-    if (id > 0) {
-        if (!sql_registry_by_id(c->cluster, id, &schema, e))
-            return !e->interrupted &&
-                   (!e->retriable || (sample_late(c, data, e) && !p->format->uses_registry));
+    if (!schema_id_is_none(frame.id) && (!frame.may_be_long || p->format->uses_registry)) {
+        if (!(frame.id.number ? sql_registry_by_id(c->cluster, frame.id.number, &schema, e)
+                              : sql_registry_by_guid(c->cluster, frame.id.guid, &schema, e)))
+            return !e->interrupted && (!e->retriable || (sample_late(c, e) && !p->format->uses_registry));
         return !schema.parsed ||
-               !schema.parsed->format->decode(&coding.work, schema.parsed, without_frame(data), &p->bytes) ||
+               !schema.parsed->format->decode(&coding.work, schema.parsed, frame.payload, &p->bytes) ||
                sql_take_output(&coding, out);
     }
     if (may_be_integer && !sql_is_text(data)) {
@@ -405,8 +407,8 @@ bool sql_decode(struct sql_decoder *d, const struct sql_record *record, struct a
         return sql_fail(e, "the record has more headers than can be read");
     if (key_data.p && s->window.kind && !take_window(&s->window, &key_data, bounds, e))
         return false;
-    if ((key_data.p && c->key.slots.n > 0 && !read_part(c, &c->key, key_data, a, &key, e)) ||
-        (record->value.p && d->reads_value && !read_part(c, &c->value, record->value, a, &value, e)))
+    if ((key_data.p && c->key.slots.n > 0 && !read_part(c, &c->key, record, key_data, a, &key, e)) ||
+        (record->value.p && d->reads_value && !read_part(c, &c->value, record, record->value, a, &value, e)))
         return false;
     /* As in ksqlDB, a null in place of the declared fields deletes a row too. */
     *is_tombstone = !record->value.p || (d->reads_value && value.kind == SQL_NULL && !s->value.is_unwrapped &&
@@ -435,9 +437,10 @@ bool sql_decode(struct sql_decoder *d, const struct sql_record *record, struct a
         pseudo[SQL_ROWKEY_BYTES] = bytes_or_null(record->key);
     if (is_used[SQL_ROWVALUE_BYTES])
         pseudo[SQL_ROWVALUE_BYTES] = bytes_or_null(record->value);
-    return (!is_used[SQL_ROWKEY_TEXT] || read_text(c, &c->key, key_data, a, &pseudo[SQL_ROWKEY_TEXT], e)) &&
+    return (!is_used[SQL_ROWKEY_TEXT] ||
+            read_text(c, &c->key, record, key_data, a, &pseudo[SQL_ROWKEY_TEXT], e)) &&
            (!is_used[SQL_ROWVALUE_TEXT] ||
-            read_text(c, &c->value, record->value, a, &pseudo[SQL_ROWVALUE_TEXT], e));
+            read_text(c, &c->value, record, record->value, a, &pseudo[SQL_ROWVALUE_TEXT], e));
 }
 
 /* ---- encoding ---- */
@@ -470,7 +473,7 @@ static const struct sql_format *write_frame(struct codec *c, struct side *p, str
 
     if (p->schema_id ||
         sql_schema_for_writing(c->cluster, coding->work.arena, c->source, p->which, &p->schema_id, e))
-        format = use_schema(c, p, p->schema_id, coding, e);
+        format = use_schema(c, p, (struct schema_frame){.id.number = p->schema_id}, coding, e);
     if (!format) {
         p->schema_id = 0;
         e->retriable = !e->interrupted;

@@ -168,6 +168,11 @@ bool sql_type_covers(struct arena *a, const struct sql_type *whole, const struct
 /* Chooses the schema for new records, and registers it if necessary. */
 bool sql_schema_for_writing(struct sql_cluster *c, struct arena *a, const struct sql_source *source,
                             enum sql_column_part part, int32_t *id, struct sql_error *e);
+/* `data` is the record's key or value; a key without its window. */
+struct schema_frame sql_frame_read(struct arena *a, const struct sql_record *r, enum sql_column_part part,
+                                   struct slice data);
+/* Gives a frame with a GUID the number of that schema in its place, if the registry has it. */
+bool sql_frame_find_number(struct sql_cluster *c, struct schema_frame *frame, struct sql_error *e);
 
 /* ---- sample.c and json_types.c ---- */
 

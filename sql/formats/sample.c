@@ -18,11 +18,20 @@ enum {
     ENVELOPE_BYTES_MAX = 16 << 10,
 };
 
+struct sampled_record {
+    int32_t partition;
+    int64_t offset;
+    struct sampled_data {
+        struct slice bytes;
+        struct schema_frame frame;
+    } key, value;
+};
+
 struct sample {
     struct sql_cluster *cluster;
     struct arena *arena;
     struct sql_source *source;
-    VECTOR(struct sql_record);
+    VECTOR(struct sampled_record);
     int n_values;
 };
 
@@ -31,6 +40,13 @@ struct ranges {
 };
 
 /* ---- reading ---- */
+
+static struct sampled_data copy_data(struct sample *s, const struct sql_record *r, enum sql_column_part part)
+{
+    const struct slice bytes = arena_copy(s->arena, part == SQL_IN_KEY ? r->key : r->value);
+
+    return (struct sampled_data){bytes, sql_frame_read(s->arena, r, part, bytes)};
+}
 
 static bool read_ranges(struct sample *s, const struct ranges *ranges, struct sql_error *e)
 {
@@ -48,10 +64,9 @@ static bool read_ranges(struct sample *s, const struct ranges *ranges, struct sq
         read = sql_read_record(s->cluster, reader, &r, e);
         if (read != SQL_READ_RECORD || (!r.value.p && (++tombstones > SAMPLE_VALUES || is_full)))
             continue;
-        r.key = arena_copy(s->arena, r.key);
-        r.value = arena_copy(s->arena, r.value);
         s->n_values += r.value.p != NULL;
-        *vector_add(s->arena, s) = r;
+        *vector_add(s->arena, s) = (struct sampled_record){
+            r.partition, r.offset, copy_data(s, &r, SQL_IN_KEY), copy_data(s, &r, SQL_IN_VALUE)};
     }
     sql_reader_close(reader);
     return read != SQL_READ_FAILED;
@@ -76,7 +91,7 @@ static bool read_ends(struct sample *s, const struct ranges *all, struct sql_err
 
 static int compare_positions(const void *left, const void *right)
 {
-    const struct sql_record *x = left, *y = right;
+    const struct sampled_record *x = left, *y = right;
 
     return (x->offset > y->offset) - (x->offset < y->offset) ?: x->partition - y->partition;
 }
@@ -137,18 +152,17 @@ bool sql_is_text(struct slice data)
     return utf8_ok(data);
 }
 
-static void count_schema(struct arena *a, struct census *c, struct slice data)
+static void count_schema(struct arena *a, struct census *c, struct schema_frame frame)
 {
-    const int32_t id = schema_frame_id(data);
+    const int32_t id = frame.id.number;
     int i = 0;
 
     while (i < c->schemas.n && c->schemas.v[i].id != id)
         i++;
     if (i == c->schemas.n)
-        *vector_add(a, &c->schemas) = (struct seen_schema){
-            id, .example = slice_of(data.p + SCHEMA_FRAME_BYTES, data.len - SCHEMA_FRAME_BYTES)};
+        *vector_add(a, &c->schemas) = (struct seen_schema){id, .example = frame.payload};
     c->schemas.v[i].count++;
-    c->schemas.v[i].longs += data.len == sizeof(int64_t);
+    c->schemas.v[i].longs += frame.may_be_long;
 }
 
 static void count_data(struct arena *a, struct census *c, struct slice data)
@@ -160,8 +174,6 @@ static void count_data(struct arena *a, struct census *c, struct slice data)
     c->in_utf8 += utf8_ok(data);
     c->ints += data.len == sizeof(int32_t);
     c->longs += data.len == sizeof(int64_t);
-    if (schema_frame_id(data) > 0)
-        count_schema(a, c, data);
     if (json.text.p)
         *vector_add(a, &c->json) = json;
     if (json.text.p && *json.text.p == '{')
@@ -171,6 +183,28 @@ static void count_data(struct arena *a, struct census *c, struct slice data)
     *vector_add(a, &c->payloads) = json;
     if (!c->envelope.p && payload.p - data.p <= ENVELOPE_BYTES_MAX)
         c->envelope = slice_of(data.p, (size_t)(payload.p - data.p));
+}
+
+/* As with ids, the registry is needed only if most records have a GUID. */
+static bool count_records(struct sample *s, struct census *c, struct sql_error *e)
+{
+    struct sql_error failure = {0};
+    int n_unknown = 0;
+
+    for (int i = 0; i < s->n; i++) {
+        struct sampled_data data = c->part == SQL_IN_KEY ? s->v[i].key : s->v[i].value;
+
+        if (data.bytes.p)
+            count_data(s->arena, c, data.bytes);
+        if (!sql_frame_find_number(s->cluster, &data.frame, e))
+            failure = *e;
+        if (data.frame.id.number)
+            count_schema(s->arena, c, data.frame);
+        else
+            n_unknown += !schema_id_is_none(data.frame.id);
+    }
+    *e = failure;
+    return !failure.interrupted && (2 * n_unknown <= c->total || !(failure.retriable || failure.is_denied));
 }
 
 /* ---- types from schemas ---- */
@@ -365,12 +399,8 @@ static bool infer_part(struct sample *s, enum sql_column_part part, struct sql_e
     struct census c = {.part = part};
 
     *serde = (struct sql_serde){.is_unwrapped = true, .is_sampled = true};
-    for (int i = 0; i < s->n; i++) {
-        const struct slice data = part == SQL_IN_KEY ? s->v[i].key : s->v[i].value;
-
-        if (data.p)
-            count_data(s->arena, &c, data);
-    }
+    if (!count_records(s, &c, e))
+        return false;
     if (!type_from_schemas(s, &c, serde, &type, e))
         return false;
     sql_part_add_columns(s->arena, s->source, part,

@@ -1,6 +1,30 @@
 /* Which schema of the registry a source reads its columns from, and writes its records with. */
 #include "sql/formats/format.h"
 
+struct schema_frame sql_frame_read(struct arena *a, const struct sql_record *r, enum sql_column_part part,
+                                   struct slice data)
+{
+    const struct slice name = part == SQL_IN_KEY ? SLICE(KEY_SCHEMA_HEADER) : SLICE(VALUE_SCHEMA_HEADER);
+    int i = r->n_headers - 1;
+
+    while (i >= 0 && !slice_eq(r->headers[i].name, name))
+        i--;
+    return schema_frame_read(data, i >= 0 ? r->headers[i].value : SLICE_NULL, a);
+}
+
+bool sql_frame_find_number(struct sql_cluster *c, struct schema_frame *frame, struct sql_error *e)
+{
+    struct sql_schema schema;
+
+    if (uuid_is_zero(frame->id.guid))
+        return true;
+    if (!sql_registry_by_guid(c, frame->id.guid, &schema, e))
+        return false;
+    if (schema.parsed)
+        frame->id = (struct schema_id){.number = schema.id};
+    return true;
+}
+
 bool sql_schema_find(struct sql_cluster *c, struct arena *a, const struct sql_source *source,
                      enum sql_column_part part, struct sql_schema *out, struct sql_error *e)
 {
@@ -114,6 +138,16 @@ bool sql_type_covers(struct arena *a, const struct sql_type *whole, const struct
     return covers(whole, sql_shape_new(a, type));
 }
 
+/* Only Confluent's serializers run rules. A record that has skipped them may be invalid, or have a secret in the clear. */
+static bool has_no_rules(struct arena *a, const struct sql_source *source, enum sql_column_part part,
+                         const struct sql_schema *schema, struct sql_error *e)
+{
+    return !schema->has_rules || sql_fail(e,
+                                          "the schema with the id %d of %s has rules, which weir doesn't "
+                                          "run. Write with one of Confluent's serializers",
+                                          schema->id, sql_part_subject(a, source, part));
+}
+
 static bool add_schema(struct sql_cluster *c, struct arena *a, const struct sql_source *source,
                        enum sql_column_part part, int32_t *id, struct sql_error *e)
 {
@@ -126,7 +160,8 @@ static bool add_schema(struct sql_cluster *c, struct arena *a, const struct sql_
         schema &&
         (schema->format->print(&work, schema, SCHEMA_CANONICAL, &text) ||
          sql_fail(e, "the schema is too large")) &&
-        sql_registry_add(c, sql_part_subject(a, source, part), type, bytes_slice(&text), &added, e);
+        sql_registry_add(c, sql_part_subject(a, source, part), type, bytes_slice(&text), &added, e) &&
+        has_no_rules(a, source, part, &added, e);
 
     bytes_drop(&text);
     *id = added.id;
@@ -140,11 +175,11 @@ bool sql_schema_for_writing(struct sql_cluster *c, struct arena *a, const struct
     struct sql_serde serde = *sql_part_serde(source, part);
     struct sql_schema newest = {0};
 
+    if (!sql_schema_find(c, a, source, part, &newest, e) || !has_no_rules(a, source, part, &newest, e))
+        return false;
     if ((*id = serde.schema_id))
         return true;
-    if (!source->is_derived && !sql_schema_find(c, a, source, part, &newest, e))
-        return false;
-    if (newest.parsed && sql_serde_for_schema(newest.type) == serde.kind) {
+    if (!source->is_derived && newest.parsed && sql_serde_for_schema(newest.type) == serde.kind) {
         *id = serde.schema_id = newest.id;
         const struct sql_type *whole = sql_schema_type(a, &newest, &serde, SLICE_NULL, e);
 
@@ -164,10 +199,12 @@ static bool register_part(struct sql_cluster *c, struct arena *a, const struct s
     if (!sql_format_of(serde->kind)->uses_registry || sql_part_fields(a, source, part, NULL).n == 0 ||
         (serde->is_sampled && !source->is_derived))
         return true;
-    if (!source->is_derived && !sql_registry_latest(c, sql_part_subject(a, source, part), &newest, e))
+    if (!sql_registry_latest(c, sql_part_subject(a, source, part), &newest, e))
         return false;
-    if (newest.parsed)
+    if (newest.parsed && !source->is_derived)
         return true;
+    if (!has_no_rules(a, source, part, &newest, e))
+        return false;
     if (serde->schema_id)
         return sql_registry_add_id(c, sql_part_subject(a, source, part), serde->schema_id, e);
     return add_schema(c, a, source, part, &id, e);

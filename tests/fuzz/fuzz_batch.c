@@ -76,7 +76,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
                                 .before_max_ms = INT64_MAX,
                                 .after_max_ms = INT64_MAX,
                                 .now_ms = 1000000};
-    const struct schema_ids ids = {"s", (const int32_t[]){0, 1, 7}, 3};
+    const struct schema_ids ids = {"s", (const int32_t[]){1, 2, 7}, 3,
+                                   (const struct uuid[]){{{0}}, {{1}}, {{7}}}};
     struct batch_checked checked;
     struct codec_cache *cache;
     struct heap *h;

@@ -46,7 +46,8 @@ static void send_request(struct registry_world *w, struct RegistryRequest in)
     struct bytes encoded = {.heap = w->heap};
 
     registry_world_request(w, in);
-    ASSERT(proto_encode(&RegistryResponse_type, 0, &w->out, &encoded, NULL) == E_OK);
+    ASSERT(proto_encode(&RegistryResponse_type, RegistryResponse_type.versions.last, &w->out, &encoded,
+                        NULL) == E_OK);
     bytes_drop(&encoded);
 }
 

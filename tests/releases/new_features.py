@@ -1,4 +1,5 @@
-"""What tests/deploy/test_upgrade.py does with the newest features. 0.4.0 adds none so far, so these are those of 0.3.0."""
+"""What tests/deploy/test_upgrade.py does with the newest features. Those of 0.4.0 are a schema's rules and the registry's defaults.
+The others are those of 0.3.0."""
 import json
 
 from deploy.machines import SHARED
@@ -10,6 +11,7 @@ from schemas.connections import Client as Registry
 WEIR_VERSION = 2
 BUCKET = f"{SHARED}/weir"
 SCHEMA = {"schema": '"string"'}
+RULES = {"domainRules": [{"name": "short", "kind": "CONDITION", "mode": "WRITE", "type": "CEL", "disabled": False}]}
 
 
 def configure(machines):
@@ -40,6 +42,8 @@ def set_balancer(machines, mode):
 def use(machines):
     """Uses what needs no new feature level, and then prepares for going back as the changelog says."""
     assert registry_of(machines).register("names-value", SCHEMA) == 1
+    assert registry_of(machines).call("PUT", "/config/ruled-value", {"defaultRuleSet": RULES})[0] == 200
+    assert registry_of(machines).register("ruled-value", SCHEMA) == 2
     clients.create_topic(machines, "names", config={"confluent.value.schema.validation": "true"}, assignment=[[1, 2, 3]] * 3)
     verify_a_new_point(machines)
     assert json.loads(machines.weir("status", "--json", code=None))["balancer"]["mode"] == "off"
@@ -50,6 +54,7 @@ def use(machines):
 
 
 def check_kept(machines):
+    assert registry_of(machines).get("/schemas/ids/2")[1]["ruleSet"] == RULES
     assert registry_of(machines).get("/subjects/names-value/versions/1")[1]["schema"] == SCHEMA["schema"]
     assert "confluent.value.schema.validation=true" in machines.weir("configs", "--describe", "--topic", "names")
     verify_a_new_point(machines)

@@ -1,5 +1,7 @@
 """Calls the registry's REST API without a client's library, so that a test sees each response as it is."""
+import hashlib
 import json
+import uuid
 from collections import namedtuple
 from contextlib import closing
 
@@ -11,6 +13,17 @@ Refused = namedtuple("Refused", "code")
 
 def compact(value):
     return json.dumps(value, separators=(",", ":"), ensure_ascii=False)
+
+
+def guid_of(schema, references=()):
+    """For a schema without metadata and rules. test_contracts.py has GUIDs that Confluent's own code has computed."""
+    parts = [schema.encode(), *((r["name"] + r["subject"]).encode() + r["version"].to_bytes(4, "big") for r in references)]
+    return str(uuid.UUID(bytes=hashlib.md5(b"".join(parts)).digest()))
+
+
+def served(schema, **more):
+    """What the registry responds for such a schema."""
+    return {"schema": schema, "guid": guid_of(schema, more.get("references", ())), **more}
 
 
 class Rest:

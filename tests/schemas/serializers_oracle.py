@@ -1,7 +1,8 @@
 """Confluent's serializers, for the tests of the tools. oracles.ask() runs it, with the URL of a registry as its argument.
 
 The question is a list of {topic, type, schema, value} to serialize, or with `hex` instead of `value` to deserialize. Protobuf's schema is
-a mapping of file names to texts, of which the last has the message Order, or a descriptor in base64."""
+a mapping of file names to texts, of which the last has the message Order, or a descriptor in base64. With `in_header`, the answer is
+the value and the header that names its schema."""
 import base64
 import datetime
 import decimal
@@ -12,7 +13,7 @@ import tempfile
 from pathlib import Path
 
 import grpc_tools.protoc
-from confluent_kafka.schema_registry import SchemaRegistryClient, avro, json_schema, protobuf
+from confluent_kafka.schema_registry import SchemaRegistryClient, avro, header_schema_id_serializer, json_schema, protobuf
 from confluent_kafka.serialization import SerializationContext
 from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory
 
@@ -35,14 +36,14 @@ def compile_order(files):
         return importlib.import_module(name.replace(".proto", "_pb2")).Order
 
 
-def serialize(kind, schema, value, context):
+def serialize(kind, schema, value, context, conf):
     if kind == "PROTOBUF":
         order = compile_order(schema)
-        return protobuf.ProtobufSerializer(order, client)(json_format.ParseDict(value, order()), context)
+        return protobuf.ProtobufSerializer(order, client, conf)(json_format.ParseDict(value, order()), context)
     if kind == "JSON":
-        return json_schema.JSONSerializer(json.dumps(schema), client)(value, context)
+        return json_schema.JSONSerializer(json.dumps(schema), client, conf=conf)(value, context)
     value = {name: LOGICAL[name](str(field)) if name in LOGICAL else field for name, field in value.items()}
-    return avro.AvroSerializer(client, json.dumps(schema))(value, context)
+    return avro.AvroSerializer(client, json.dumps(schema), conf=conf)(value, context)
 
 
 def deserialize(kind, schema, data, context):
@@ -52,10 +53,12 @@ def deserialize(kind, schema, data, context):
 
 
 def answer(item):
-    context = SerializationContext(item["topic"], "value")
+    context = SerializationContext(item["topic"], "value", [])
     if "hex" in item:
         return deserialize(item["type"], item["schema"], bytes.fromhex(item["hex"]), context)
-    return serialize(item["type"], item["schema"], item["value"], context).hex()
+    conf = {"schema.id.serializer": header_schema_id_serializer} if item.get("in_header") else {}
+    data = serialize(item["type"], item["schema"], item["value"], context, conf).hex()
+    return [data, {name: value.hex() for name, value in context.headers}] if conf else data
 
 
 json.dump([answer(item) for item in json.load(sys.stdin)], sys.stdout, default=lambda x: float(x) if type(x) is decimal.Decimal else str(x))

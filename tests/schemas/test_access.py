@@ -146,7 +146,8 @@ RIGHTS = {
                       "GET /associations/resources/{namespace}/{topic}"],
     READERS: ["GET /schemas/ids/{id}", "GET /schemas/ids/{id}/schema", "GET /subjects/{subject}/versions", f"GET {VERSION}",
               f"GET {VERSION}/schema", f"GET {VERSION}/referencedby", "POST /subjects/{subject}", f"POST /compatibility{VERSION}",
-              "POST /compatibility/subjects/{subject}/versions", "GET /config/{subject}", "GET /mode/{subject}"],
+              "POST /compatibility/subjects/{subject}/versions", "GET /config/{subject}", "GET /mode/{subject}",
+              "GET /schemas/guids/{guid}", "GET /schemas/guids/{guid}/ids", "GET /subjects/{subject}/metadata"],
     "writer": ["POST /subjects/{subject}/versions"],
     "owner": ["PUT /config/{subject}", "DELETE /config/{subject}", "PUT /mode/{subject}", "DELETE /mode/{subject}"],
     "operator": ["PUT /config", "DELETE /config", "PUT /mode", "DELETE /mode", "POST /weir/take-over"],
@@ -162,10 +163,11 @@ def test_each_route_needs_its_right(secured):
     level, mode = {"compatibility": "NONE"}, {"mode": "READWRITE"}
     secured.root.call("PUT", "/config/t-value", level)
     secured.root.call("PUT", "/mode/t-value", mode)
-    first, _ = [secured.root.register("t-value", schema(name)) for name in ("first", "second")]
+    first, _ = [secured.root.register("t-value", schema(name) | {"metadata": {}}) for name in ("first", "second")]
+    guid = secured.root.get(f"/schemas/ids/{first}")[1]["guid"]
     for allowed, routes in RIGHTS.items():
         for route in routes:
-            method, path = route.format(subject="t-value", version=1, id=first, namespace="-", topic="t").split()
+            method, path = route.format(subject="t-value", version=1, id=first, guid=guid, namespace="-", topic="t").split()
             body = {"POST": schema("first"), "PUT": mode if "mode" in path else level}.get(method)
             for name, user in users.items():
                 code, response = user.call(method, path, body)

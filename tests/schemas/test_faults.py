@@ -7,7 +7,7 @@ from harness.cluster import Cluster
 from harness.node import WEIR, Node
 from harness.process import run
 from schemas.connections import Client, schema
-from schemas.rest import Refused, Rest
+from schemas.rest import Refused, Rest, served
 
 NOT_ENOUGH_REPLICAS = 19
 
@@ -23,7 +23,7 @@ def test_no_setting_deletes_schemas(tmp_path):
     run(WEIR, "delete-records", *at, "--offset-json-file", offsets, code=None)
     assert api.register("b", '"long"') == Refused(50001)
     api.node.stop()
-    assert Rest(api.node.start()).get("/schemas/ids/1") == {"schema": '"int"'}
+    assert Rest(api.node.start()).get("/schemas/ids/1") == served('"int"')
 
 
 def test_a_flood_of_look_ups_evicts_no_id_of_another_user(tmp_path):

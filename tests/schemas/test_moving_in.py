@@ -155,12 +155,13 @@ def test_after_the_take_over_only_weir_writes(api):
 
 
 def test_inherited_rules_are_never_dropped(api):
-    """Clients get them with the schema, and the subject gets no version without them."""
+    """Clients get them with the schema, and a new version gets them too."""
     rules = {"domainRules": [{"name": "hide", "kind": "TRANSFORM", "type": "ENCRYPT", "mode": "WRITEREAD"}]}
     assert not produce(api.node, schema_record("secret", 1, 40, '"int"', ruleSet=rules))
     api.node.weir("schemas take-over")
-    assert api.get("/schemas/ids/40") == {"schema": '"int"', "ruleSet": rules}
-    assert api.register("secret", '"long"') == Refused(42205) and "rules" in api.message
+    assert api.get("/schemas/ids/40")["ruleSet"] == rules
+    assert api.register("secret", '"int"') == 40
+    assert api.post("/subjects/secret/versions", '"long"')["ruleSet"] == {"domainRules": [rules["domainRules"][0] | {"disabled": False}]}
 
 
 def test_the_other_writers_batches_may_follow_each_other(api):

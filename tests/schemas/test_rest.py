@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness.node import Node
-from schemas.rest import Refused, Rest, compact
+from schemas.rest import Refused, Rest, compact, served
 
 
 def record(name="R", **fields):
@@ -44,7 +44,7 @@ def api(empty):
 
 
 def version(subject, number, id, schema, **more):
-    return {"subject": subject, "version": number, "id": id, "schema": schema, **more}
+    return served(schema, subject=subject, version=number, id=id, **more)
 
 
 def check_gets(api, expected):
@@ -66,7 +66,7 @@ def test_each_route_finds_a_schema(api):
     check_gets(api, {
         "/subjects": ["s", "t"], "/subjects/": ["s", "t"], "/subjects/s/versions": [1, 2], "/subjects/s/versions/1": first,
         "/subjects/s/versions/latest": second, "/subjects/s/versions/-1": second, "/subjects/s/versions/1/schema": json.loads(ONE),
-        "/schemas/ids/2": {"schema": TWO}, "/schemas/ids/2?subject=t&fetchMaxId=false": {"schema": TWO},
+        "/schemas/ids/2": served(TWO), "/schemas/ids/2?subject=t&fetchMaxId=false": served(TWO),
         "/schemas/ids/2/schema": json.loads(TWO), "/schemas/ids/2/subjects": ["s", "t"],
         "/schemas/ids/2/versions": [{"subject": "s", "version": 2}, {"subject": "t", "version": 1}],
         "/schemas": [first, second, other], "/schemas?latestOnly=true": [second, other], "/schemas?subjectPrefix=t": [other]})
@@ -232,7 +232,7 @@ def test_references_name_versions_that_exist(api):
     assert api.register("o", OUTER, references=[{**TO_FIRST_OF_S[0], "version": -1}]) == 4
     assert api.register("top", record("Top", outer="Outer"), references=[{"name": "Outer", "subject": "o", "version": 2}]) == 5
     check_gets(api, {"/subjects/o/versions/1": version("o", 1, 3, OUTER, references=TO_FIRST_OF_S),
-                     "/schemas/ids/4": {"schema": OUTER, "references": [{**TO_FIRST_OF_S[0], "version": 2}]},
+                     "/schemas/ids/4": served(OUTER, references=[{**TO_FIRST_OF_S[0], "version": 2}]),
                      "/subjects/s/versions/1/referencedby": [3], "/subjects/s/versions/latest/referencedby": [4],
                      "/subjects/o/versions/1/referencedby": []})
 
@@ -263,7 +263,7 @@ def test_a_version_is_deleted_in_two_steps(api):
     assert api.delete("/subjects/s/versions/2") == Refused(40406)
     check_gets(api, {"/subjects/s/versions": [1], "/subjects/s/versions?deleted=true": [1, 2], "/subjects/s/versions?deletedOnly=true": [2],
                      "/subjects/s/versions/2": Refused(40402), "/subjects/s/versions/latest": version("s", 1, 1, ONE),
-                     "/schemas/ids/2": {"schema": TWO}, "/schemas/ids/2/subjects": [], "/schemas/ids/2/subjects?deleted=true": ["s"],
+                     "/schemas/ids/2": served(TWO), "/schemas/ids/2/subjects": [], "/schemas/ids/2/subjects?deleted=true": ["s"],
                      "/subjects?deletedOnly=true": []})
     assert api.post("/subjects/s", TWO) == Refused(40403)
     assert api.post("/subjects/s?deleted=true", TWO)["id"] == api.get("/subjects/s/versions/2?deleted=true")["id"] == 2
@@ -278,7 +278,7 @@ def test_a_subject_is_deleted_in_two_steps(api):
     assert api.delete("/subjects/s") == [1, 2]
     assert api.delete("/subjects/s") == Refused(40404)
     check_gets(api, {"/subjects": [], "/subjects?deleted=true": ["s"], "/subjects?deletedOnly=true": ["s"], "/schemas": [],
-                     "/subjects/s/versions": Refused(40401), "/schemas/ids/1": {"schema": ONE}})
+                     "/subjects/s/versions": Refused(40401), "/schemas/ids/1": served(ONE)})
     assert api.delete("/subjects/s?permanent=true") == [1, 2]
     check_gets(api, {"/subjects?deleted=true": [], "/schemas/ids/1": Refused(40403), "/config/s": Refused(40408)})
     api.register("s", THREE)
@@ -337,19 +337,69 @@ def test_an_import_overwrites_nothing(api):
     assert api.get("/schemas") == [version("s", 1, 1, ONE), version("s", 2, 2, TWO)]
 
 
+# ---- parameters and settings ----
+
+def test_a_parameter_without_effect_is_refused(api):
+    """So is a value that means nothing, and a parameter of another route. Nothing is changed then."""
+    api.put("/mode/s", mode="READWRITE")
+    for request in ["DELETE /mode?recursive=true", "DELETE /subjects/s?permanent=yes", "DELETE /subjects/s?permanently=true",
+                    "GET /schemas?ruleType=CEL", "GET /schemas/ids/1?findTags=*", "GET /schemas/ids/1?format=pretty", "GET /subjects?limit=ten",
+                    "GET /subjects?offset=-1", "GET /subjects/s/versions?subjectPrefix=t", "POST /subjects/s/versions?force=true"]:
+        assert api.call(*request.split(), json.dumps({"schema": THREE}) if "POST" in request else None) == Refused(400), request
+        assert request.split("?")[1].split("=")[0] in api.message
+    check_gets(api, {"/subjects/s/versions": [1, 2], "/mode/s": {"mode": "READWRITE"}})
+
+
+def test_the_defaults_of_clients_are_accepted(api):
+    """These are the queries of Confluent's clients for Java, Python, Go and JavaScript, and of franz-go, for calls without options."""
+    for path in ["/schemas/ids/1?fetchMaxId=false&subject=s", "/schemas/ids/1?subject=", "/schemas/ids/1/versions?normalize=true",
+                 "/schemas/ids/1/subjects?deleted=false&subject=s&limit=-1&offset=0", "/subjects/s/versions/1?deleted=False&normalize=true",
+                 "/schemas?subjectPrefix=&aliases=false&deleted=false&latestOnly=false&offset=0&limit=-1", "/contexts?offset=0&limit=-1",
+                 "/subjects?deleted=False&deleted_only=False&offset=0&limit=-1", "/subjects?deleted=false&deletedOnly=false&subjectPrefix=%3A%2A%3A",
+                 "/subjects/s/versions?deleted=false&deletedOnly=false", "/config?defaultToGlobal=false", "/mode?defaultToGlobal=true",
+                 "/associations/resources/-/t?resourceType=topic&associationType=value&offset=0&limit=-1"]:
+        assert api.get(path) == api.get(path.split("?")[0]), path
+    assert api.put("/mode?force=False", mode="READWRITE") == api.delete("/mode?recursive=false") == {"mode": "READWRITE"}
+
+
+def test_parameters_take_effect(api):
+    """These are the ones that no other test uses."""
+    assert api.register("o", OUTER, references=TO_FIRST_OF_S) == 3
+    assert api.get("/schemas/ids/1?fetchMaxId=true") == served(ONE, maxId=3)
+    assert api.register("s", THREE) == 4
+    assert json.loads(api.get("/schemas/ids/3?format=resolved")["schema"])["fields"][0]["type"] == json.loads(ONE)
+    api.delete("/subjects/o")
+    api.delete("/subjects/s/versions/2")
+    check_gets(api, {"/schemas/ids/1?fetchMaxId=true": served(ONE, maxId=4), "/subjects/s/versions/1/referencedby": [],
+                     "/subjects/s/versions/1/referencedby?deleted=true": [3], "/subjects?deleted_only=True": ["o"],
+                     "/subjects/s/versions?deleted=true&deletedAsNegative=true": [1, -2, 3], "/contexts?offset=1": []})
+
+
+def test_a_subject_may_accept_flawed_avro(api):
+    """validateNewSchemas=false allows a default of the wrong type, as old versions of Avro did. A null removes a setting."""
+    flawed = record(a="int", b=("int", "none"))
+    assert api.register("t", flawed) == Refused(42201)
+    assert api.put("/config/t", validateNewSchemas=False, validateFields=False) == {"validateNewSchemas": False, "validateFields": False}
+    api.put("/config/t", compatibility="NONE", validateFields=None)
+    assert api.get("/config/t") == {"compatibilityLevel": "NONE", "validateNewSchemas": False}
+    assert api.register("t", flawed) == 3 and api.register("u", flawed) == Refused(42201)
+    api.put("/config/t", compatibility=None, validateNewSchemas=None)
+    assert api.get("/config/t") == Refused(40408)
+
+
 # ---- the whole registry ----
 
-def test_contexts_exporters_and_rules_are_refused_by_name(api):
-    """None is ignored: an id means another schema in each context, and a rule may ask for encryption."""
-    rules = {"domainRules": [{"name": "hide", "kind": "TRANSFORM", "type": "ENCRYPT", "mode": "WRITEREAD", "tags": ["PII"]}]}
+def test_what_weir_lacks_is_refused_by_name(api):
+    """None is ignored: an id means another schema in each context, and a tag may ask for encryption."""
     assert api.register(":.test:s", ONE) == Refused(42208) and "contexts" in api.message
     assert api.get("/schemas/ids/1?subject=:.test:s") == Refused(42208) and "contexts" in api.message
     assert api.get("/subjects?subjectPrefix=:.test:") == Refused(42208) and "contexts" in api.message
     assert api.get("/contexts/.test/subjects") == Refused(404) and "contexts" in api.message
     assert api.get("/exporters") == api.call("POST", "/exporters", '{"name":"e"}') == Refused(404) and "exporters" in api.message
-    assert api.register("s", THREE, ruleSet=rules) == Refused(42201) and "ruleSet" in api.message
-    assert api.register("s", THREE, metadata={"properties": {"owner": "me"}}) == Refused(42201) and "metadata" in api.message
-    for name, value in {"defaultRuleSet": rules, "overrideRuleSet": rules, "alias": "t", "compatibilityGroup": "major"}.items():
+    for name, value in {"schemaTagsToAdd": [{"tags": ["PII"]}], "propagateSchemaTags": True, "ruleset": {"enableAt": "ALL"}}.items():
+        assert api.register("s", THREE, **{name: value}) == Refused(42201) and name in api.message
+    for name, value in {"alias": "t", "validateFields": True, "validateRules": True, "compatibilityPolicy": "LENIENT", "normalize": "yes",
+                        "validateNewSchemas": 0, "defaultRuleSet": [], "unheardOf": False}.items():
         assert api.put("/config/s", compatibility="NONE", **{name: value}) == Refused(42205) and name in api.message
     check_gets(api, {"/subjects/s/versions": [1, 2], "/config/s": Refused(40408)})
 

@@ -3,10 +3,13 @@ import json
 import struct
 
 import pytest
+from confluent_kafka import KafkaError
 
+from harness import clients
 from harness.node import WEIR, Node
 from harness.ports import free_port
 from harness.process import run
+from harness.wait import LIMIT
 from schemas import oracles
 from sql.support import Record, create_topic, parse_rows, produce, query
 from tools.registries import AGE, NAME, FakeRegistry, framed, register, rest, user
@@ -50,6 +53,38 @@ def test_weir_and_confluents_serializers_read_each_others_records(node):
         node.weir("produce", topic, *["--value-message=Order"] * (topic == "protobuf"), input=json.dumps(sample["value"]))
     ours = [sample | {"hex": stored(node, sample["topic"])[1].hex()} for sample in SAMPLES]
     assert oracles.ask("serializers_oracle.py", ours, node.registry) == [sample["value"] for sample in SAMPLES]
+
+
+def test_a_header_may_name_a_records_schema(node):
+    """Confluent's serializers put the GUID there. A topic that validates takes such records, and the tools read them."""
+    samples = [sample | {"in_header": True} for sample in SAMPLES]
+    for sample, (data, headers) in zip(samples, oracles.ask("serializers_oracle.py", samples, node.registry)):
+        topic, [(name, header)] = sample["topic"], headers.items()
+        node.weir("topics create", topic, "--config=confluent.value.schema.validation=true")
+        producer, errors = clients.producer(node), []
+        for value in (header, header[:10] + "0000" + header[14:]):
+            producer.produce(topic, bytes.fromhex(data), headers=[(name, bytes.fromhex(value))], on_delivery=lambda e, _, to=errors: to.append(e))
+            assert producer.flush(LIMIT) == 0
+        assert [error and error.code() for error in errors] == [None, KafkaError.INVALID_RECORD]
+        assert decoded(node, topic)[0]["value"] == sample["value"]
+        [row] = query(node, f"SELECT buyer->name AS `name`, ROWVALUE_TEXT AS `text` FROM {topic}")
+        assert (row["name"], json.loads(row["text"])) == ("Zoë", sample["value"])
+
+
+def test_the_tools_write_nothing_with_a_schema_that_has_rules(node):
+    """They would skip the rules. Metadata is no obstacle, and reading works."""
+    create_topic(node, "t", [])
+    register(node, "t-value", user(NAME), metadata={"properties": {"owner": "shop"}})
+    node.weir("produce t", input='{"name": "Ada"}')
+    rules = {"domainRules": [{"name": "hide", "type": "ENCRYPT", "tags": ["PII"]}]}
+    register(node, "t-value", user(NAME), ruleSet=rules)
+    rest(node, "/config/copy-value", {"defaultRuleSet": rules}, "PUT")
+    declare = "CREATE STREAM s WITH (KAFKA_TOPIC='t', VALUE_FORMAT='AVRO')"
+    assert query(node, f"{declare}; SELECT name AS `name` FROM s") == [{"name": "Ada"}]
+    for command in (["produce t"], ["sql", "INSERT INTO s (name) VALUES ('Bo')"],
+                    ["sql", "CREATE STREAM c WITH (KAFKA_TOPIC='copy') AS SELECT * FROM s"]):
+        assert "has rules, which weir doesn't run" in node.weir(*command, input='{"name": "Bo"}', code=1).stderr, command
+    assert len(stored(node, "t")) == 1
 
 
 def test_confluents_deserializers_read_what_sql_writes(node):

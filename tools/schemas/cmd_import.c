@@ -46,9 +46,12 @@ static bool read_config(struct registry_client *r, struct arena *a, const char *
     if (!config || config->n == 0)
         return config || r->status == 404;
     json_open(&j, NULL, '{');
-    for (const struct doc *d = config->v; d < config->v + config->n; d++)
+    for (int i = 0; i < config->n; i++) { /* sorted, so that the texts of two registries can be compared */
+        const struct doc *d = config->by_name[i];
+
         doc_write(&j, slice_is(d->name, "compatibilityLevel") ? "compatibility" : (const char *)d->name.p, d,
-                  DOC_AS_GIVEN);
+                  DOC_SORTED);
+    }
     json_close(&j, '}');
     *vector_add(a, out) = (struct property){.name = path, .value = arena_str(a, bytes_slice(&body))};
     bytes_drop(&body);
@@ -148,19 +151,38 @@ static struct schema_identity identify(struct registry_client *r, struct arena *
     return identity;
 }
 
+static void report_difference(struct import *im, const char *path, const char *here, const char *there)
+{
+    im->n_differences++;
+    tool_warn(im->tool, "weir: %s is %s here, but %s in the registry of --from", path, here, there);
+}
+
+/* An id keeps its first GUID. So a schema that weir 0.3.0 has imported with another layout has another GUID than in the source. */
+static void compare_guids(struct import *im, const struct schema_version *v, const char *here)
+{
+    if (v->guid && here && strcasecmp(v->guid, here) != 0)
+        report_difference(im,
+                          arena_printf(&im->scratch, "the GUID of %s", version_path(&im->scratch, v->name)),
+                          here, v->guid);
+}
+
 /* The same id proves nothing, because all registries count from 1. Another text doesn't either, because each has its own layout. */
 static bool target_has(struct import *im, const struct schema_version *v)
 {
     struct arena *a = &im->scratch;
     struct schema_version found;
 
-    if (!version_fetch(im->target, a, v->name, &found) || found.id != v->id)
+    if (!version_fetch(im->target, a, v->name, &found) || found.id != v->id ||
+        !slice_eq(version_contract_text(a, v), version_contract_text(a, &found)))
         return false;
     const struct schema_identity wanted = identify(im->target, a, v),
                                  present = identify(im->target, a, &found);
     struct schema_work w = version_work_begin(im->target, a);
 
-    return wanted.schema && present.schema && schema_is_same(&w, &wanted, &present, true);
+    if (!wanted.schema || !present.schema || !schema_is_same(&w, &wanted, &present, true))
+        return false;
+    compare_guids(im, v, found.guid);
+    return true;
 }
 
 static bool target_has_config(struct import *im, const struct property *config)
@@ -191,7 +213,11 @@ static bool copy_version(struct import *im, struct item *item, int depth)
     if (!begin_step(im))
         return false;
     if (ok && !target_has(im, v)) {
-        ok = version_post(im->target, a, registry_path(a, "/subjects/", v->name.subject, "/versions"), v);
+        const struct doc *response =
+            version_post(im->target, a, registry_path(a, "/subjects/", v->name.subject, "/versions"), v);
+
+        ok = response;
+        compare_guids(im, v, doc_str(doc_get(response, "guid")));
         im->n_new += ok;
     }
     if (ok)
@@ -202,12 +228,6 @@ static bool copy_version(struct import *im, struct item *item, int depth)
 }
 
 /* ---- comparing afterwards: false means that a request to the target has failed ---- */
-
-static void report_difference(struct import *im, const char *path, const char *here, const char *there)
-{
-    im->n_differences++;
-    tool_warn(im->tool, "weir: %s is %s here, but %s in the registry of --from", path, here, there);
-}
 
 static bool compare_versions(struct import *im, const char *subject)
 {

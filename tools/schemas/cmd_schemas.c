@@ -172,6 +172,20 @@ void cmd_schemas_list(struct tool *t)
         registry_run_command(t, chosen_subject(t) ? list_versions : list_subjects);
 }
 
+/* Adds the field, if the version has that part, and prints it at a terminal. */
+static void show_contract_part(struct tool *t, const char *name, const struct doc *d)
+{
+    struct bytes text = {.heap = t->heap};
+
+    if (!doc_is(d, DOC_OBJECT))
+        return;
+    doc_write(&(struct json){.out = &text}, NULL, d, DOC_AS_GIVEN);
+    row_json(&t->rows, name, arena_copy(&t->arena, bytes_slice(&text)));
+    if (screen_is_terminal(t))
+        rows_printf(&t->rows, "%s %.*s\n", name, (int)text.len, text.p);
+    bytes_drop(&text);
+}
+
 /* A file or a pipe gets only the schema, so that it can be registered again. */
 static bool show_schema(struct registry_client *r)
 {
@@ -196,6 +210,8 @@ static bool show_schema(struct registry_client *r)
         row_end(&t->rows);
     }
     rows_end(&t->rows);
+    show_contract_part(t, "metadata", v.metadata);
+    show_contract_part(t, "ruleSet", v.rules);
     const struct slice text = schema_text_indent(&t->arena, v.text);
     row_text(&t->rows, "schema", text);
     rows_printf(&t->rows, "%.*s\n", (int)text.len, text.p);
@@ -213,9 +229,10 @@ void cmd_schemas_show(struct tool *t)
         registry_run_command(t, show_schema);
 }
 
-/* Two versions may differ in nothing but their references. */
+/* Two versions may differ in nothing but their references, their metadata or their rules. */
 static struct slice text_with_references(struct arena *a, const struct schema_version *v)
 {
+    const struct slice contract = version_contract_text(a, v);
     struct slice text = schema_text_indent(a, v->text);
     struct bytes all = {.heap = a->heap};
 
@@ -223,6 +240,12 @@ static struct slice text_with_references(struct arena *a, const struct schema_ve
         const struct schema_reference *r = &v->references.v[i];
 
         bytes_printf(&all, "reference %s=%s:%" PRId64 "\n", r->name, r->target.subject, r->target.number);
+    }
+    if (contract.len > 0) {
+        const char *object = arena_printf(a, "{%.*s}", (int)contract.len, contract.p);
+        const struct slice lines = schema_text_indent(a, SLICE(object));
+
+        bytes_printf(&all, "%.*s\n", (int)lines.len, lines.p);
     }
     bytes_add(&all, text.p, text.len);
     text = arena_copy(a, bytes_slice(&all));

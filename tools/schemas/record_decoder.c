@@ -23,7 +23,7 @@ struct membership {
 };
 
 struct cached_schema {
-    int32_t id;
+    struct schema_id key;
     const struct schema *schema; /* NULL: the registry has refused it, or it is invalid */
     struct decoded failure;
     int64_t retry_ms;
@@ -84,8 +84,16 @@ static void pause_requests(struct record_decoder *d, int64_t began_ms)
     d->paused_until_ms = now_ms() + PAUSE_MIN_MS + PAUSE_FACTOR * (now_ms() - began_ms);
 }
 
+static bool fetch_version(struct record_decoder *d, struct schema_id key, struct schema_version *v)
+{
+    int64_t id = key.number;
+
+    return (id || version_find_id(d->registry, &d->cache, key.guid, &id)) &&
+           version_fetch_by_id(d->registry, &d->cache, id, v);
+}
+
 /* NULL: the registry is unavailable. */
-static struct cached_schema *fetch_schema(struct record_decoder *d, int32_t id)
+static struct cached_schema *fetch_schema(struct record_decoder *d, struct schema_id key)
 {
     struct registry_client *r = d->registry;
     const bool may_have_moved = !r->urls && r->addresses.n > 0; /* that broker may have stopped since */
@@ -98,9 +106,9 @@ static struct cached_schema *fetch_schema(struct record_decoder *d, int32_t id)
         empty_cache(d);
     struct cached_schema *c = arena_alloc(&d->cache, sizeof(*c));
 
-    c->id = id;
-    if (version_fetch_by_id(r, &d->cache, id, &v) ||
-        (may_have_moved && r->status == STATUS_UNREACHABLE && version_fetch_by_id(r, &d->cache, id, &v)))
+    c->key = key;
+    if (fetch_version(d, key, &v) ||
+        (may_have_moved && r->status == STATUS_UNREACHABLE && fetch_version(d, key, &v)))
         c->schema = version_parse(r, &d->cache, &v);
     if (!c->schema && registry_is_unavailable(r)) {
         pause_requests(d, began_ms);
@@ -111,7 +119,7 @@ static struct cached_schema *fetch_schema(struct record_decoder *d, int32_t id)
             (struct decoded){.error = arena_str(&d->cache, SLICE(r->why)), .is_temporary = r->status == 403};
         c->retry_ms = now_ms() + REFUSAL_KEPT_MS;
     }
-    map_put(&d->by_id, slice_of(&c->id, sizeof(c->id)), c);
+    map_put(&d->by_id, slice_of(&c->key, sizeof(c->key)), c);
     return c;
 }
 
@@ -148,7 +156,7 @@ static struct decoded accept_if_in_subject(struct record_decoder *d, struct cach
             (struct membership){.subject = arena_str(&d->cache, SLICE(subject))};
     struct membership *m = &c->memberships.v[i];
 
-    if (now_ms() >= m->retry_ms && !fetch_membership(d, c->id, m, a))
+    if (now_ms() >= m->retry_ms && !fetch_membership(d, c->key.number, m, a))
         return (struct decoded){.error = d->registry->why, .is_temporary = true};
     if (!m->is_member)
         return (struct decoded){
@@ -156,33 +164,29 @@ static struct decoded accept_if_in_subject(struct record_decoder *d, struct cach
     return (struct decoded){.json = json};
 }
 
-static struct decoded decode_with_schema(struct record_decoder *d, int32_t id, struct record_part part,
-                                         struct arena *a)
+static struct decoded decode_with_schema(struct record_decoder *d, struct schema_frame frame,
+                                         struct record_part part, struct arena *a)
 {
     if (!d->registry) {
         d->registry = d->get_registry(d->arg);
         d->registry->timeout_ms = TIMEOUT_MS;
         empty_cache(d);
     }
-    struct cached_schema *c = map_get(&d->by_id, slice_of(&id, sizeof(id)));
+    struct cached_schema *c = map_get(&d->by_id, slice_of(&frame.id, sizeof(frame.id)));
     struct schema_work w = version_work_begin(d->registry, a);
 
     if (!c || (!c->schema && now_ms() > c->retry_ms))
-        c = fetch_schema(d, id);
+        c = fetch_schema(d, frame.id);
     if (!c)
         return (struct decoded){.error = d->registry->why,
                                 .is_temporary = d->registry->status >= STATUS_UNREACHABLE};
     if (!c->schema)
         return c->failure;
-    const struct slice payload =
-        slice_of(part.data.p + SCHEMA_FRAME_BYTES, part.data.len - SCHEMA_FRAME_BYTES);
-
     d->json.len = 0;
-    if (!c->schema->format->decode(&w, c->schema, payload, &d->json))
+    if (!c->schema->format->decode(&w, c->schema, frame.payload, &d->json))
         return (struct decoded){.error = schema_why(&w)};
     const struct slice json = arena_copy(a, bytes_slice(&d->json));
-    const bool may_be_long =
-        part.data.len == sizeof(int64_t) && (part.is_key || !slice_starts_with(json, "{"));
+    const bool may_be_long = frame.may_be_long && (part.is_key || !slice_starts_with(json, "{"));
 
     return may_be_long ? accept_if_in_subject(d, c, part, json, a) : (struct decoded){.json = json};
 }
@@ -227,15 +231,17 @@ static struct slice decode_integer(struct slice data, struct arena *a)
 struct decoded record_decoder_run(struct record_decoder *d, struct record_part part, struct arena *a)
 {
     const struct slice integer = part.is_key ? decode_integer(part.data, a) : SLICE_NULL;
-    const int32_t id = schema_frame_id(part.data);
+    const struct schema_frame frame = schema_frame_read(part.data, part.header, a);
+    char id[GUID_TEXT_LEN + 1];
 
-    if (id <= 0)
+    if (schema_id_is_none(frame.id))
         return (struct decoded){.json = integer.p ? integer : decode_envelope(d, part.data, a)};
-    struct decoded result = decode_with_schema(d, id, part, a);
+    struct decoded result = decode_with_schema(d, frame, part, a);
 
-    if (result.error && !result.is_temporary && integer.p) /* a large long begins like an id */
+    if (result.error && !result.is_temporary && integer.p &&
+        !part.header.p) /* a large long begins like an id */
         return (struct decoded){.json = integer};
     if (result.error)
-        result.error = arena_printf(a, "schema %d: %s", id, result.error);
+        result.error = arena_printf(a, "schema %s: %s", schema_id_text(frame.id, id), result.error);
     return result;
 }

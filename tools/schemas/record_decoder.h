@@ -1,5 +1,5 @@
 /* Turns a record's key or value into one line of JSON, if it is
- *   - Avro, protobuf or JSON after the id of its schema,
+ *   - Avro, protobuf or JSON with the id of its schema, in front of it or in a header,
  *   - Kafka Connect's envelope {"schema":…,"payload":…}, which becomes its payload, or
  *   - a key of 4 or 8 bytes that is no text, which is taken as one of Java's integers.
  * One of Java's longs may look like an id and three bytes. So 8 bytes need a schema of the topic's own subject, except for a value with
@@ -9,12 +9,14 @@
  * Memory: the cache of schemas is emptied when it has grown beyond 32 MiB.
  * Always: after the first failure, an unavailable registry takes at most a tenth of the time. */
 #pragma once
+#include "proto/schema_id.h"
 #include "tools/schemas/registry_client.h"
 
 struct record_part {
     const char *topic;
     struct slice data;
     bool is_key;
+    struct slice header; /* the value of the record's last schema header for this part; null: it has none */
 };
 
 /* All zero: the bytes need no decoding. */

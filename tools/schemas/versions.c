@@ -1,6 +1,7 @@
 #include "tools/schemas/versions.h"
 #include "base/containers/map.h"
 #include "base/text/text.h"
+#include "schema/contract.h"
 #include <inttypes.h>
 
 enum {
@@ -77,6 +78,7 @@ static bool read_schema(struct registry_client *r, struct arena *a, const struct
     out->text = doc_string(doc_get(d, "schema"));
     out->rules = doc_get(d, "ruleSet");
     out->metadata = doc_get(d, "metadata");
+    out->guid = doc_str(doc_get(d, "guid"));
     if (!out->text.p || (type.len > 0 && !schema_type_by_name(type, &out->type)))
         return fail_invalid(r, "schema");
     for (int i = 0; references && i < references->n; i++) {
@@ -115,6 +117,34 @@ bool version_fetch_by_id(struct registry_client *r, struct arena *a, int64_t id,
     return d && read_schema(r, a, d, out);
 }
 
+bool version_find_id(struct registry_client *r, struct arena *a, struct uuid guid, int64_t *id)
+{
+    char text[GUID_TEXT_LEN + 1];
+
+    guid_text(guid, text);
+    const struct doc *all =
+        registry_send(r, a, "GET", arena_printf(a, "/schemas/guids/%s/ids", text), NULL, DOC_ARRAY);
+
+    for (int i = 0; i < doc_length(all); i++) /* the ids of other contexts mean other schemas */
+        if (slice_is(doc_string(doc_get(&all->v[i], "context")), "."))
+            return doc_int(doc_get(&all->v[i], "id"), 1, INT32_MAX, id) || fail_invalid(r, "id");
+    return all && registry_fail(r, 404, "the schema registry's default context has no such schema");
+}
+
+struct slice version_contract_text(struct arena *a, const struct schema_version *v)
+{
+    const struct contract c = contract_read(a, v->metadata, v->rules);
+
+    return contract_text(a, &c);
+}
+
+bool version_has_rules(struct arena *a, const struct schema_version *v)
+{
+    const struct contract c = contract_read(a, NULL, v->rules);
+
+    return c.flaw || contract_has_rules(&c);
+}
+
 const struct doc *version_post(struct registry_client *r, struct arena *a, const char *path,
                                const struct schema_version *v)
 {
@@ -125,6 +155,8 @@ const struct doc *version_post(struct registry_client *r, struct arena *a, const
     if (v->id) {
         json_int(&j, "id", v->id);
         json_int(&j, "version", v->name.number);
+        if (v->guid)
+            json_str(&j, "guid", v->guid);
     }
     json_str(&j, "schemaType", schema_type_name(v->type));
     json_text(&j, "schema", v->text);

@@ -23,7 +23,8 @@ struct schema_version {
     enum schema_type type;
     struct slice text;
     VECTOR(struct schema_reference) references;
-    const struct doc *rules, *metadata; /* of another registry */
+    const struct doc *rules, *metadata;
+    const char *guid;
 };
 
 struct listed_versions {
@@ -44,7 +45,12 @@ bool versions_fetch(struct registry_client *r, struct arena *a, const char *subj
 bool version_fetch(struct registry_client *r, struct arena *a, struct version_name name,
                    struct schema_version *out);
 bool version_fetch_by_id(struct registry_client *r, struct arena *a, int64_t id, struct schema_version *out);
-/* Includes the id and the version's number, if `v` has an id. */
+bool version_find_id(struct registry_client *r, struct arena *a, struct uuid guid, int64_t *id);
+struct slice version_contract_text(struct arena *a,
+                                   const struct schema_version *v); /* its metadata and rules; may be empty */
+/* Only Confluent's serializers run rules. A record that has skipped them may be invalid, or have a secret in the clear. */
+bool version_has_rules(struct arena *a, const struct schema_version *v);
+/* Includes the id, the GUID and the version's number, if `v` has an id. */
 const struct doc *version_post(struct registry_client *r, struct arena *a, const char *path,
                                const struct schema_version *v);
 

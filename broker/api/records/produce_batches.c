@@ -62,18 +62,21 @@ static enum err refuse_batch(struct request *r, struct produce_batch *batch,
 {
     for (int i = 0; i < checked->faults_n && i < BATCH_FAULTS_MAX; i++) {
         const struct batch_fault *f = &checked->faults[i];
-        const char *problem;
+        char id[GUID_TEXT_LEN + 1];
 
-        if (!is_schema_fault(f) || f->value < 0)
+        if (!is_schema_fault(f) || schema_id_is_none(f->schema))
             continue;
         if (!batch->subjects->is_refreshed) {
             batch->awaits_registry = true;
             return err;
         }
-        problem = batch->subjects->uses[f->what == FAULT_KEY_SCHEMA ? RECORD_KEY : RECORD_VALUE]->problem;
+
+        const char *problem = subject_use_problem(
+            batch->subjects->uses[f->what == FAULT_KEY_SCHEMA ? RECORD_KEY : RECORD_VALUE], f->schema);
+
         if (problem) {
-            const char *text = arena_printf(&r->arena, "The schema id %lld can't be checked now. %s",
-                                            (long long)f->value, problem);
+            const char *text = arena_printf(&r->arena, "The schema id %s can't be checked now. %s",
+                                            schema_id_text(f->schema, id), problem);
 
             batch->out->error_message = SLICE(text);
             return E_NOT_ENOUGH_REPLICAS; /* producers retry it, and know that nothing was written */

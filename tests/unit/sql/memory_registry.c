@@ -37,6 +37,13 @@ bool sql_registry_by_id(struct sql_cluster *handle, int32_t id, struct sql_schem
     return memory_call_succeeds(handle, __func__, e);
 }
 
+/* A GUID's last byte is the id. */
+bool sql_registry_by_guid(struct sql_cluster *handle, struct uuid guid, struct sql_schema *out,
+                          struct sql_error *e)
+{
+    return sql_registry_by_id(handle, guid.b[sizeof(guid.b) - 1], out, e);
+}
+
 bool sql_registry_latest(struct sql_cluster *handle, const char *subject, struct sql_schema *out,
                          struct sql_error *e)
 {
@@ -80,7 +87,7 @@ bool sql_registry_add(struct sql_cluster *handle, const char *subject, enum sche
         if (!parsed)
             return sql_fail(e, "the schema is invalid: %s", schema_why(&w));
         *vector_add(&c->arena, &r->schemas) =
-            (struct stored_schema){{i + 1, type, parsed}, arena_copy(&c->arena, text)};
+            (struct stored_schema){{i + 1, type, parsed, false}, arena_copy(&c->arena, text)};
     }
     *out = r->schemas.v[i].schema;
     return sql_registry_add_id(handle, subject, out->id, e);

@@ -36,6 +36,17 @@ static bool next_header(void *arg, struct slice *key, struct slice *value)
     return true;
 }
 
+static struct slice last_header(const rd_kafka_message_t *m, const char *name)
+{
+    rd_kafka_headers_t *headers;
+    const void *bytes;
+    size_t len;
+
+    if (rd_kafka_message_headers(m, &headers) || rd_kafka_header_get_last(headers, name, &bytes, &len))
+        return SLICE_NULL;
+    return slice_or_null(bytes, len);
+}
+
 static void record_print(struct console *c, const struct record_format *format, const rd_kafka_message_t *m)
 {
     const bool prints_all = !rows_are_text(&c->rows);
@@ -55,10 +66,15 @@ static void record_print(struct console *c, const struct record_format *format, 
     arena_init(&a, c->heap, SIZE_MAX);
     if (c->decoder && (format->key || prints_all))
         record.decoded_key = record_decoder_run(
-            c->decoder, (struct record_part){record.topic, record.key, .is_key = true}, &a);
+            c->decoder,
+            (struct record_part){record.topic, record.key, .is_key = true, last_header(m, KEY_SCHEMA_HEADER)},
+            &a);
     if (c->decoder && (format->value || prints_all))
-        record.decoded_value = record_decoder_run(
-            c->decoder, (struct record_part){record.topic, record.value, .is_key = false}, &a);
+        record.decoded_value =
+            record_decoder_run(c->decoder,
+                               (struct record_part){record.topic, record.value, .is_key = false,
+                                                    last_header(m, VALUE_SCHEMA_HEADER)},
+                               &a);
     record_format_print(format, &c->rows, &record);
     arena_drop(&a);
 }

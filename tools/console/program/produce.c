@@ -90,6 +90,13 @@ static bool find_schema(struct console *c, struct encoder *e)
     struct registry_client *r = console_registry(c);
 
     if (version_fetch(r, a, version_name_parse(a, subject), &e->version)) {
+        if (version_has_rules(a, &e->version)) {
+            console_fail(c,
+                         "version %lld of %s has rules, which weir doesn't run. Write with one of "
+                         "Confluent's serializers",
+                         (long long)e->version.name.number, e->version.name.subject);
+            return false;
+        }
         e->schema = version_parse(r, a, &e->version);
     } else if (is_optional &&
                (r->status == 404 || r->status == STATUS_NO_REGISTRY || r->status == STATUS_CANNOT_ASK)) {

@@ -20,6 +20,7 @@ enum {
 };
 
 struct cached_schema {
+    struct schema_id key;
     struct sql_schema schema;
     bool is_denied;
     int64_t retry_ms; /* if it isn't parsed */
@@ -118,14 +119,25 @@ static bool end_turn(struct turn *t, bool ok, const char *what, struct sql_error
 
 static bool parse_version(struct turn *t, const struct schema_version *v, struct sql_schema *out)
 {
-    *out = (struct sql_schema){(int32_t)v->id, v->type, version_parse(t->client, t->arena, v)};
+    *out = (struct sql_schema){(int32_t)v->id, v->type, version_parse(t->client, t->arena, v),
+                               version_has_rules(t->arena, v)};
     return out->parsed;
 }
 
+static bool fetch_version(struct turn *t, struct schema_id key, struct schema_version *v)
+{
+    int64_t id = key.number;
+
+    return (id || version_find_id(t->client, t->arena, key.guid, &id)) &&
+           version_fetch_by_id(t->client, t->arena, id, v);
+}
+
 /* An invalid schema counts as a missing one. */
-static const struct cached_schema *fetch_by_id(struct sql_cluster *c, int32_t id, struct sql_error *e)
+static const struct cached_schema *fetch_by_id(struct sql_cluster *c, struct schema_id key,
+                                               struct sql_error *e)
 {
     const int64_t began_ms = sql_cluster_monotonic_ms(c);
+    char text[GUID_TEXT_LEN + 1];
     struct schema_version v;
     struct turn t;
 
@@ -137,23 +149,25 @@ static const struct cached_schema *fetch_by_id(struct sql_cluster *c, int32_t id
         return NULL;
     struct cached_schema *cached = arena_alloc(t.arena, sizeof(*cached));
 
-    *cached = (struct cached_schema){.schema.id = id, .retry_ms = began_ms + REFUSAL_KEPT_MS};
-    const bool is_found = WITH_FAILOVER(t.client, version_fetch_by_id(t.client, t.arena, id, &v)) &&
-                          parse_version(&t, &v, &cached->schema);
+    *cached = (struct cached_schema){key, .schema.id = key.number, .retry_ms = began_ms + REFUSAL_KEPT_MS};
+    const bool is_found =
+        WITH_FAILOVER(t.client, fetch_version(&t, key, &v)) && parse_version(&t, &v, &cached->schema);
 
     cached->is_denied = !is_found && t.client->status == 403;
     if (!end_turn(&t, is_found || !registry_is_unavailable(t.client),
-                  arena_printf(t.arena, "can't fetch schema %d", id), e)) {
+                  arena_printf(t.arena, "can't fetch schema %s", schema_id_text(key, text)), e)) {
         c->schemas->failure = *e;
         c->schemas->paused_until_ms = 2 * sql_cluster_monotonic_ms(c) - began_ms + PAUSE_MIN_MS;
         return NULL;
     }
-    map_put(&c->schemas->by_id, slice_of(&cached->schema.id, sizeof(id)), cached);
+    map_put(&c->schemas->by_id, slice_of(&cached->key, sizeof(key)), cached);
     return cached;
 }
 
-bool sql_registry_by_id(struct sql_cluster *c, int32_t id, struct sql_schema *out, struct sql_error *e)
+static bool find_by_id(struct sql_cluster *c, struct schema_id id, struct sql_schema *out,
+                       struct sql_error *e)
 {
+    char text[GUID_TEXT_LEN + 1];
     const struct cached_schema *cached =
         c->schemas ? map_get(&c->schemas->by_id, slice_of(&id, sizeof(id))) : NULL;
 
@@ -163,10 +177,21 @@ bool sql_registry_by_id(struct sql_cluster *c, int32_t id, struct sql_schema *ou
         return false;
     *out = cached->schema;
     if (cached->is_denied) {
-        sql_fail(e, "the registry doesn't allow this user to read schema %d", id);
+        sql_fail(e, "the registry doesn't allow this user to read schema %s", schema_id_text(id, text));
         e->is_denied = true;
     }
     return !cached->is_denied;
+}
+
+bool sql_registry_by_id(struct sql_cluster *c, int32_t id, struct sql_schema *out, struct sql_error *e)
+{
+    return find_by_id(c, (struct schema_id){.number = id}, out, e);
+}
+
+bool sql_registry_by_guid(struct sql_cluster *c, struct uuid guid, struct sql_schema *out,
+                          struct sql_error *e)
+{
+    return find_by_id(c, (struct schema_id){.guid = guid}, out, e);
 }
 
 bool sql_registry_latest(struct sql_cluster *c, const char *subject, struct sql_schema *out,
@@ -218,7 +243,7 @@ bool sql_registry_add(struct sql_cluster *c, const char *subject, enum schema_ty
     if (!add_version(c, subject, &v, e))
         return false;
     const struct cached_schema *cached =
-        fetch_by_id(c, (int32_t)v.id, e); /* the cache may know it as missing */
+        fetch_by_id(c, (struct schema_id){.number = (int32_t)v.id}, e); /* the cache may know it as missing */
 
     if (cached)
         *out = cached->schema;

@@ -15,7 +15,7 @@ static const char *change_name(const struct RegistryRequest *in)
     case REGISTRY_DELETE:
         return in->permanent ? "DELETE_PERMANENTLY" : "DELETE";
     case REGISTRY_SET_CONFIG:
-        return in->level || in->normalize ? "SET_CONFIG" : "DELETE_CONFIG";
+        return request_has_settings(in) ? "SET_CONFIG" : "DELETE_CONFIG";
     case REGISTRY_SET_MODE:
         return in->mode ? "SET_MODE" : "DELETE_MODE";
     case REGISTRY_TAKE_OVER:
@@ -29,6 +29,16 @@ bool exchange_may_change(struct exchange *x)
 {
     return !change_name(&x->call.in) || audit_admits_change(&x->caller) ||
            exchange_fail(x, SR_STORE_FAILED, "The broker's audit log is behind. Try again");
+}
+
+/* Their values may be long, and have secrets. The names are valid ones. */
+static void add_setting_names(struct arena *a, struct slice settings, struct bytes *text)
+{
+    const struct doc *all = settings_parse_object(a, settings);
+
+    for (int i = 0; all && i < all->n; i++)
+        bytes_printf(text, " %s=%s", (const char *)all->v[i].name.p,
+                     all->v[i].kind == DOC_NULL ? "(removed)" : "(set)");
 }
 
 void exchange_audit_call(struct exchange *x)
@@ -56,6 +66,7 @@ void exchange_audit_call(struct exchange *x)
         bytes_printf(&text, " compatibility=%s", compatibility_name(in->level));
     if (in->normalize)
         bytes_printf(&text, " normalize=%s", in->normalize == NORMALIZE_YES ? "true" : "false");
+    add_setting_names(&x->call_arena, in->settings, &text);
     if (in->mode)
         bytes_printf(&text, " mode=%s", registry_mode_name(in->mode));
     if (!is_confirmed)

@@ -92,26 +92,31 @@ static void shrink_cache(struct response_cache *cache, size_t bytes)
 static struct slice encode_response(const struct RegistryResponse *out, struct arena *a)
 {
     struct bytes bytes = {.heap = a->heap};
-    const struct slice copy = proto_encode(&RegistryResponse_type, 0, out, &bytes, NULL)
-                                  ? SLICE_NULL
-                                  : arena_copy(a, bytes_slice(&bytes));
+    const struct slice copy =
+        proto_encode(&RegistryResponse_type, RegistryResponse_type.versions.last, out, &bytes, NULL)
+            ? SLICE_NULL
+            : arena_copy(a, bytes_slice(&bytes));
 
     bytes_drop(&bytes);
     return copy;
 }
 
-static bool asks_for_serialized(struct http_request *r)
+static bool asks_for_format(struct http_request *r)
 {
-    return slice_is_caseless(http_parameter(r, "format"), "serialized");
+    return http_parameter(r, "format").len > 0;
 }
 
 /* All users get the same response. */
 struct slice look_up_key(struct http_request *r, int32_t skip)
 {
-    int64_t key[] = {0, skip, asks_for_serialized(r)};
+    struct {
+        int64_t id, skip, has_imports;
+        struct uuid guid;
+    } key = {.skip = skip, .has_imports = asks_for_format(r)};
 
-    (void)slice_int(http_path_part(r, r->route->path, "{id}"), 1, INT32_MAX, &key[0]);
-    return arena_copy(&r->arena, slice_of(key, sizeof(key)));
+    (void)slice_int(http_path_part(r, r->route->path, "{id}"), 1, INT32_MAX, &key.id);
+    (void)guid_parse(http_path_part(r, r->route->path, "{guid}"), &key.guid);
+    return arena_copy(&r->arena, slice_of(&key, sizeof(key)));
 }
 
 /* A new topic of the same name has other ids. */
@@ -151,8 +156,8 @@ static void store_response(struct exchange *x, struct cached_response *c)
 static void take_cached(struct exchange *x, struct cached_response *c)
 {
     arena_reset(&x->call_arena);
-    if (proto_decode(&RegistryResponse_type, 0, arena_copy(&x->call_arena, c->response), &x->call_arena,
-                     &x->call.out))
+    if (proto_decode(&RegistryResponse_type, RegistryResponse_type.versions.last,
+                     arena_copy(&x->call_arena, c->response), &x->call_arena, &x->call.out))
         x->call.out = (struct RegistryResponse){.status = SR_STORE_FAILED,
                                                 .message = SLICE("The cached response is invalid")};
     fair_cache_use(&x->rest->cache.shares, &c->entry, x->call.user);
@@ -291,17 +296,13 @@ bool exchange_authorize(struct exchange *x, enum acl_operation right, struct sli
 
 /* ---- admission ---- */
 
-bool exchange_flag(struct exchange *x, const char *name)
-{
-    return slice_is_true(http_parameter(x->http, name));
-}
-
 static bool read_path(struct exchange *x)
 {
     struct http_request *r = x->http;
     struct RegistryRequest *in = &x->call.in;
     const struct slice version = http_path_part(r, r->route->path, "{version}"),
-                       id = http_path_part(r, r->route->path, "{id}");
+                       id = http_path_part(r, r->route->path, "{id}"),
+                       guid = http_path_part(r, r->route->path, "{guid}");
     int64_t number = VERSION_LATEST;
 
     in->subject = http_path_part(r, r->route->path, "{subject}");
@@ -314,7 +315,9 @@ static bool read_path(struct exchange *x)
     if (id.p && !slice_int(id, 1, INT32_MAX, &number))
         return exchange_fail(x, SR_NO_SCHEMA, "Schema not found: an id is a number from 1 on");
     in->id = id.p ? (int32_t)number : 0;
-    return true;
+    return !guid.p || guid_parse(guid, &in->guid) ||
+           exchange_fail(x, SR_NO_SCHEMA,
+                         "Schema not found: a GUID has 32 hexadecimal digits, in five groups");
 }
 
 /* Any web page can have a browser post a form here. For JSON the browser would ask first, and get no permission. */
@@ -331,7 +334,7 @@ static bool is_no_form(struct exchange *x)
 /* The same id means another schema in each context. */
 static bool has_no_context(struct exchange *x)
 {
-    return !subject_has_context(http_parameter(x->http, "subject")) ||
+    return !subject_has_context(x->parameters[P_SUBJECT]) ||
            exchange_fail(x, SR_INVALID_SUBJECT, "weir has no contexts");
 }
 
@@ -377,7 +380,7 @@ void registry_rest_admit(struct registry_rest *rest, struct http_request *r, con
     if (!r->route) {
         registry_rest_refuse(r, SR_NOT_FOUND,
                              SLICE("The schema registry has no such path, or not for this method. weir has "
-                                   "no contexts, exporters and rules"));
+                                   "no contexts, exporters, tags and keys for encryption"));
         return;
     }
     r->state = x = arena_alloc(&r->arena, sizeof(*x));
@@ -394,15 +397,15 @@ void registry_rest_admit(struct registry_rest *rest, struct http_request *r, con
                                     .retry_ms = RETRY_MS,
                                     .quota_wait_ms = QUOTA_WAIT_MS,
                                     .done = on_call_done},
-                           .wants_serialized = asks_for_serialized(r),
+                           .wants_format = asks_for_format(r),
                            .body.heap = heap,
                            .json.out = &x->body};
     arena_init(&x->call_arena, heap, SIZE_MAX);
     proto_defaults(&RegistryRequest_type, &x->call.in);
     x->call.in.operation = (int8_t)x->route->operation;
     x->call.in.user = user->name;
-    if (read_payer(x) && read_path(x) && has_no_context(x) && is_no_form(x) && exchange_may_change(x) &&
-        has_right(x))
+    if (read_payer(x) && read_path(x) && exchange_read_parameters(x) && has_no_context(x) && is_no_form(x) &&
+        exchange_may_change(x) && has_right(x))
         http_admit(r);
     else
         exchange_respond(x);

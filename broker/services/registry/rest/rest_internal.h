@@ -31,6 +31,31 @@ struct registry_rest {
 struct exchange;
 typedef void (*exchange_fn)(struct exchange *x);
 
+enum rest_parameter {
+    P_ALIASES,
+    P_ASSOCIATION_TYPE,
+    P_DEFAULT_TO_GLOBAL,
+    P_DELETED,
+    P_DELETED_AS_NEGATIVE,
+    P_DELETED_ONLY,
+    P_FETCH_MAX_ID,
+    P_FORCE,
+    P_FORMAT,
+    P_KEY,
+    P_LATEST_ONLY,
+    P_LIFECYCLE,
+    P_LIMIT,
+    P_NORMALIZE,
+    P_OFFSET,
+    P_PERMANENT,
+    P_RESOURCE_TYPE,
+    P_SUBJECT,
+    P_SUBJECT_PREFIX,
+    P_VALUE,
+    P_VERBOSE,
+    REST_PARAMETERS
+};
+
 /* http_route.data */
 struct rest_route {
     /* On the subject's topic. Without a subject: on the cluster, but OP_DESCRIBE needs nothing. */
@@ -38,6 +63,7 @@ struct rest_route {
     enum registry_op operation;
     exchange_fn begin;
     void (*write)(struct exchange *x, const registry_entry *e); /* adds a result to the response */
+    uint32_t parameters; /* a bit for each enum rest_parameter that takes effect */
 };
 
 /* One request and its response. It lies in the request's arena. */
@@ -54,7 +80,8 @@ struct exchange {
     exchange_fn work, then;
     struct slice cache_key; /* null: the response isn't cached */
     bool is_from_cache;
-    bool wants_serialized; /* format=serialized */
+    struct slice parameters[REST_PARAMETERS]; /* null: it is missing, or the route doesn't list it */
+    bool wants_format; /* the schema may have to be printed in another way, which needs its imports */
 
     /* The response. With a status it is an error. */
     int status;
@@ -83,11 +110,18 @@ void exchange_serve(struct http_request *r);                    /* for each rout
 /* Sets the error, unless there is one. Returns false. */
 bool exchange_fail(struct exchange *x, enum registry_status status, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-bool exchange_flag(struct exchange *x, const char *name); /* of the query */
 bool exchange_may_see(const struct exchange *x, struct slice subject);
 /* A null subject is the cluster. */
 bool exchange_authorize(struct exchange *x, enum acl_operation right, struct slice subject);
 const registry_entry *exchange_first_result(const struct exchange *x); /* NULL: the response has none */
+
+/* ---- parameters.c ---- */
+
+bool exchange_read_parameters(struct exchange *x); /* false, with the error */
+bool exchange_flag(const struct exchange *x, enum rest_parameter p);
+/* For one that may be repeated. `rest` begins as the request's query. */
+bool exchange_next_parameter(struct exchange *x, enum rest_parameter p, struct slice *rest,
+                             struct slice *value);
 
 /* ---- audit.c ---- */
 

@@ -1,10 +1,11 @@
 /* The routes of the REST API, and those of its requests that parse no schema. */
 #include "broker/services/registry/rest/rest_internal.h"
 #include "proto/schema/Registry.h"
+#include "schema/contract.h"
 
 enum {
     SCHEMA_BODY_MAX = 2 * SCHEMA_TEXT_MAX,
-    SETTINGS_BODY_MAX = 4096,
+    SMALL_BODY_MAX = 4096,
     ID_FRESH_MS =
         5000, /* so long, a broker may still serve an id that was deleted permanently through another one */
     SCHEMAS_LISTED = 1000 /* unless the client names a limit */
@@ -19,7 +20,8 @@ static void write_subject(struct exchange *x, const registry_entry *e)
 
 static void write_number(struct exchange *x, const registry_entry *e)
 {
-    json_int(&x->json, NULL, e->version);
+    json_int(&x->json, NULL,
+             e->is_deleted && exchange_flag(x, P_DELETED_AS_NEGATIVE) ? -e->version : e->version);
 }
 
 static void write_id(struct exchange *x, const registry_entry *e)
@@ -27,9 +29,31 @@ static void write_id(struct exchange *x, const registry_entry *e)
     json_int(&x->json, NULL, e->id);
 }
 
-static void write_new_id(struct exchange *x, const registry_entry *e)
+/* A leader that runs weir 0.3.0 knows none. */
+static void write_guid(struct exchange *x, const registry_entry *e)
 {
-    bytes_printf(&x->body, "{\"id\":%d}", e->id);
+    char text[GUID_TEXT_LEN + 1];
+
+    guid_text(e->guid, text);
+    if (!uuid_is_zero(e->guid))
+        json_str(&x->json, "guid", text);
+}
+
+/* A serializer that gets a schema back uses that one in place of its own. That is how it learns of inherited rules. */
+static void write_registered(struct exchange *x, const registry_entry *e)
+{
+    json_open(&x->json, NULL, '{');
+    json_int(&x->json, "id", e->id);
+    json_int(&x->json, "version", e->version);
+    write_guid(x, e);
+    if (e->extras.len > 0 || (x->wants_format && e->text.len > 0))
+        entry_write_schema(&x->json, e);
+    json_close(&x->json, '}');
+}
+
+static void write_context_ids(struct exchange *x, const registry_entry *e)
+{
+    bytes_printf(&x->body, "[{\"context\":\".\",\"id\":%d}]", e->id);
 }
 
 static void write_text(struct exchange *x, const registry_entry *e)
@@ -48,7 +72,10 @@ static void write_place(struct exchange *x, const registry_entry *e)
 static void write_schema(struct exchange *x, const registry_entry *e)
 {
     json_open(&x->json, NULL, '{');
+    write_guid(x, e);
     entry_write_schema(&x->json, e);
+    if (exchange_flag(x, P_FETCH_MAX_ID))
+        json_int(&x->json, "maxId", x->call.out.last_id);
     json_close(&x->json, '}');
 }
 
@@ -56,6 +83,7 @@ static void write_version(struct exchange *x, const registry_entry *e)
 {
     json_open(&x->json, NULL, '{');
     entry_write_place(&x->json, e);
+    write_guid(x, e);
     entry_write_schema(&x->json, e);
     if (e->is_deleted)
         json_bool(&x->json, "deleted", true);
@@ -73,7 +101,7 @@ static void turn_page(struct exchange *x)
 static void on_page(struct exchange *x)
 {
     const struct RegistryResponse *out = &x->call.out;
-    const bool is_deleted_only = exchange_flag(x, "deletedOnly");
+    const bool is_deleted_only = exchange_flag(x, P_DELETED_ONLY);
 
     for (const registry_entry *e = out->entries.v; e < out->entries.v + out->entries.n && x->to_list > 0;
          e++) {
@@ -97,12 +125,12 @@ static void on_page(struct exchange *x)
 
 static void serve_list(struct exchange *x)
 {
-    const struct slice prefix = http_parameter(x->http, "subjectPrefix");
+    const struct slice prefix = x->parameters[P_SUBJECT_PREFIX];
     struct RegistryRequest *in = &x->call.in;
 
-    if (!slice_int(http_parameter(x->http, "offset"), 0, INT32_MAX, &x->to_skip))
+    if (!slice_int(x->parameters[P_OFFSET], 0, INT32_MAX, &x->to_skip))
         x->to_skip = 0;
-    if (!slice_int(http_parameter(x->http, "limit"), 1, INT32_MAX, &x->to_list))
+    if (!slice_int(x->parameters[P_LIMIT], 1, INT32_MAX, &x->to_list))
         x->to_list = in->with_text ? SCHEMAS_LISTED : INT32_MAX;
     if (slice_starts_with(prefix, ":*:") ||
         slice_starts_with(prefix, ":.:")) /* all contexts, or the default */
@@ -111,7 +139,7 @@ static void serve_list(struct exchange *x)
         exchange_fail(x, SR_INVALID_SUBJECT, "weir has no contexts");
     else if (prefix.p)
         in->prefix = prefix;
-    in->with_deleted = exchange_flag(x, "deleted") || exchange_flag(x, "deletedOnly");
+    in->with_deleted = exchange_flag(x, P_DELETED) || exchange_flag(x, P_DELETED_ONLY);
     json_open(&x->json, NULL, '[');
     exchange_call(x, on_page);
 }
@@ -124,7 +152,7 @@ static void serve_subjects(struct exchange *x)
 
 static void serve_schemas(struct exchange *x)
 {
-    x->call.in.latest_only = exchange_flag(x, "latestOnly");
+    x->call.in.latest_only = exchange_flag(x, P_LATEST_ONLY);
     x->call.in.with_text = true;
     serve_list(x);
 }
@@ -147,9 +175,36 @@ static void on_found(struct exchange *x)
 /* It is never cached: after a permanent deletion, a version's number may mean another schema. */
 static void serve_version(struct exchange *x)
 {
-    x->call.in.with_deleted = exchange_flag(x, "deleted");
-    x->call.in.with_imports = x->wants_serialized;
+    x->call.in.with_deleted = exchange_flag(x, P_DELETED);
+    x->call.in.with_imports = x->wants_format;
     exchange_call(x, on_found);
+}
+
+/* The first `key` belongs to the first `value`, and so on. */
+static void serve_by_metadata(struct exchange *x)
+{
+    struct slice keys = x->http->query, values = keys, key, value;
+    struct bytes text = {.heap = x->body.heap};
+
+    bytes_printf(&text, "\"metadata\":{\"properties\":{");
+    for (int n = 0;; n++) {
+        const bool has_key = exchange_next_parameter(x, P_KEY, &keys, &key);
+
+        if (has_key != exchange_next_parameter(x, P_VALUE, &values, &value))
+            exchange_fail(x, SR_BAD_REQUEST, "Each parameter 'key' needs one parameter 'value'");
+        if (!has_key || x->status)
+            break;
+        bytes_add(&text, ",", n > 0);
+        json_quote(&text, key);
+        bytes_add(&text, ":", 1);
+        json_quote(&text, value);
+    }
+    bytes_printf(&text, "}}");
+    if (text.len > CONTRACT_TEXT_MAX)
+        exchange_fail(x, SR_TOO_LARGE, "The keys and values have more than %d bytes", CONTRACT_TEXT_MAX);
+    x->call.in.extras = arena_copy(&x->http->arena, bytes_slice(&text));
+    bytes_drop(&text);
+    serve_version(x);
 }
 
 /* The schema may have come into one of the client's subjects since the response was cached. */
@@ -157,7 +212,9 @@ static void on_subjects_of_id(struct exchange *x)
 {
     const struct RegistryResponse *out = &x->call.out;
 
-    for (const registry_entry *e = out->entries.v; e < out->entries.v + out->entries.n; e++)
+    if (!out->last_id && exchange_flag(x, P_FETCH_MAX_ID))
+        exchange_fail(x, SR_NO_LEADER, "fetchMaxId needs weir 0.4.0 on the leader of " REGISTRY_TOPIC);
+    for (const registry_entry *e = out->entries.v; e < out->entries.v + out->entries.n && !x->status; e++)
         if (e->roles & ENTRY_RESULT && exchange_may_see(x, e->subject)) {
             on_found(x);
             return;
@@ -173,8 +230,8 @@ static void on_subjects_of_id(struct exchange *x)
 static void serve_id(struct exchange *x)
 {
     x->call.in.with_deleted = x->call.in.with_text = true;
-    x->call.in.with_imports = x->wants_serialized;
-    exchange_call_cached(x, ID_FRESH_MS, on_subjects_of_id);
+    x->call.in.with_imports = x->wants_format;
+    exchange_call_cached(x, exchange_flag(x, P_FETCH_MAX_ID) ? 0 : ID_FRESH_MS, on_subjects_of_id);
 }
 
 bool registry_rest_has_cached(const struct registry_rest *rest, struct http_request *r)
@@ -202,17 +259,21 @@ static void on_deleted(struct exchange *x)
 
 static void serve_deletion(struct exchange *x)
 {
-    x->call.in.permanent = exchange_flag(x, "permanent");
+    x->call.in.permanent = exchange_flag(x, P_PERMANENT);
     exchange_call(x, on_deleted);
 }
 
 /* ---- settings ---- */
+
+#define LEVELS_MESSAGE                                                                                       \
+    "The compatibility must be NONE, or BACKWARD, FORWARD or FULL with or without _TRANSITIVE"
 
 /* A change gets back what it has set, under the names of its request. */
 static void respond_with_settings(struct exchange *x)
 {
     const struct RegistryRequest *in = &x->call.in;
     const struct RegistryResponse *out = &x->call.out;
+    const struct slice further = in->settings.len > 0 ? in->settings : out->settings;
 
     json_open(&x->json, NULL, '{');
     if (in->level || out->level)
@@ -222,20 +283,22 @@ static void respond_with_settings(struct exchange *x)
         json_bool(&x->json, "normalize", (in->normalize ? in->normalize : out->normalize) == NORMALIZE_YES);
     if (in->mode || out->mode)
         json_str(&x->json, "mode", registry_mode_name(in->mode ? in->mode : out->mode));
+    if (further.len > 0)
+        json_raw(&x->json, NULL, slice_of(further.p + 1, further.len - strlen("{}")));
     json_close(&x->json, '}');
     exchange_respond(x);
 }
 
 static void serve_settings(struct exchange *x)
 {
-    x->call.in.with_defaults = x->route->right == OP_DESCRIBE && exchange_flag(x, "defaultToGlobal");
-    x->call.in.force = exchange_flag(x, "force");
+    x->call.in.with_defaults = exchange_flag(x, P_DEFAULT_TO_GLOBAL);
+    x->call.in.force = exchange_flag(x, P_FORCE);
     exchange_call(x, respond_with_settings);
 }
 
 static const struct doc *parse_settings(struct exchange *x)
 {
-    struct schema_work w = schema_work_begin(&x->http->arena, x->rest->seed);
+    struct schema_work w = schema_work_begin(&x->call_arena, x->rest->seed);
     const struct doc *body = schema_parse_json(&w, x->http->body);
 
     if (doc_is(body, DOC_OBJECT))
@@ -245,30 +308,57 @@ static const struct doc *parse_settings(struct exchange *x)
     return NULL;
 }
 
-static void serve_new_config(struct exchange *x)
+/* A null removes a setting. */
+static void read_setting(struct exchange *x, const struct doc *d, struct json *further)
+{
+    struct RegistryRequest *in = &x->call.in;
+    const bool is_null = d->kind == DOC_NULL;
+    const char *name = (const char *)d->name.p, *problem;
+
+    if (slice_is(d->name, "compatibility") || slice_is(d->name, "compatibilityLevel")) {
+        const bool is_empty = is_null || (d->kind == DOC_STRING && d->text.len == 0); /* Go sends that */
+
+        if (!is_empty && !(in->level = (int8_t)compatibility_by_name(doc_string(d))))
+            exchange_fail(x, SR_INVALID_LEVEL, LEVELS_MESSAGE);
+        if (is_null && slice_is(d->name, "compatibility"))
+            doc_write(further, name, d, DOC_AS_GIVEN);
+    } else if (slice_is(d->name, "normalize")) {
+        in->normalize = (int8_t)normalization_of(d);
+        if (is_null)
+            doc_write(further, name, d, DOC_AS_GIVEN);
+        else if (!in->normalize)
+            exchange_fail(x, SR_NOT_PERMITTED, "The setting 'normalize' must be true or false");
+    } else if ((problem = setting_problem(&x->call_arena, d))) {
+        exchange_fail(x, SR_NOT_PERMITTED, "The setting '%.100s' %s", name, problem);
+    } else {
+        doc_write(further, name, d, DOC_AS_GIVEN);
+    }
+}
+
+/* It runs in the pool. */
+static void read_config(struct exchange *x)
 {
     const struct doc *body = parse_settings(x);
     struct RegistryRequest *in = &x->call.in;
-    struct slice level = SLICE_NULL;
+    struct bytes text = {.heap = x->body.heap};
+    struct json further = {.out = &text};
 
-    for (int i = 0; body && i < body->n; i++) {
-        const struct doc *d = &body->v[i];
+    json_open(&further, NULL, '{');
+    for (int i = 0; body && i < body->n && !x->status; i++)
+        read_setting(x, &body->v[i], &further);
+    json_close(&further, '}');
+    if (text.len > SETTINGS_TEXT_MAX)
+        exchange_fail(x, SR_TOO_LARGE, "The settings have more than %d bytes", SETTINGS_TEXT_MAX);
+    if (text.len > strlen("{}"))
+        in->settings = arena_copy(&x->http->arena, bytes_slice(&text));
+    bytes_drop(&text);
+    if (!request_has_settings(in))
+        exchange_fail(x, SR_INVALID_LEVEL, LEVELS_MESSAGE);
+}
 
-        if (slice_is(d->name, "compatibility") || slice_is(d->name, "compatibilityLevel"))
-            level = d->text.len > 0 ? d->text : level;
-        else if (slice_is(d->name, "normalize"))
-            in->normalize = (int8_t)normalization_of(d);
-        else if (d->n > 0 || d->text.len > 0 || d->kind == DOC_TRUE)
-            exchange_fail(x, SR_NOT_PERMITTED,
-                          "weir has no setting '%s', only 'compatibility' and 'normalize'",
-                          (const char *)d->name.p);
-    }
-    in->level = (int8_t)compatibility_by_name(level);
-    if (!in->level && (level.p || !in->normalize))
-        exchange_fail(
-            x, SR_INVALID_LEVEL,
-            "The compatibility must be NONE, or BACKWARD, FORWARD or FULL with or without _TRANSITIVE");
-    serve_settings(x);
+static void serve_new_config(struct exchange *x)
+{
+    exchange_work(x, read_config, serve_settings);
 }
 
 static void serve_new_mode(struct exchange *x)
@@ -299,7 +389,11 @@ static void serve_cluster_id(struct exchange *x)
 
 static void serve_contexts(struct exchange *x)
 {
-    bytes_printf(&x->body, "[\".\"]"); /* the default one */
+    int64_t offset;
+
+    bytes_printf(&x->body, slice_int(x->parameters[P_OFFSET], 1, INT32_MAX, &offset)
+                               ? "[]"
+                               : "[\".\"]"); /* the default one */
     exchange_respond(x);
 }
 
@@ -321,42 +415,76 @@ static void serve_associations(struct exchange *x)
         }                                                                                                    \
     }
 
+#define P(name) (1u << P_##name)
+#define PAGE    (P(OFFSET) | P(LIMIT))
+
+/* Some parameters hold without any code. `subject` beside an id chooses the context, and weir has one. An id finds deleted schemas anyway.
+ * There are no aliases to list, and no associations to filter. franz-go repeats a registration's `normalize` when it fetches the result. */
 /* clang-format off */
 const struct http_route registry_routes[] = {
-    ROUTE("GET", "/schemas/ids/{id}", 0, OP_DESCRIBE, REGISTRY_GET_ID, serve_id, write_schema),
-    ROUTE("GET", "/schemas/ids/{id}/schema", 0, OP_DESCRIBE, REGISTRY_GET_ID, serve_id, write_text),
-    ROUTE("GET", "/schemas/ids/{id}/subjects", 0, OP_DESCRIBE, REGISTRY_GET_ID, serve_subjects, write_subject),
-    ROUTE("GET", "/schemas/ids/{id}/versions", 0, OP_DESCRIBE, REGISTRY_GET_ID, serve_list, write_place),
-    ROUTE("GET", "/schemas", 0, OP_DESCRIBE, REGISTRY_LIST, serve_schemas, write_version),
-    ROUTE("GET", "/subjects", 0, OP_DESCRIBE, REGISTRY_LIST, serve_subjects, write_subject),
-    ROUTE("GET", "/subjects/{subject}/versions", 0, OP_DESCRIBE, REGISTRY_LIST_VERSIONS, serve_list, write_number),
-    ROUTE("GET", "/subjects/{subject}/versions/{version}", 0, OP_DESCRIBE, REGISTRY_GET_VERSION, serve_version, write_version),
-    ROUTE("GET", "/subjects/{subject}/versions/{version}/schema", 0, OP_DESCRIBE, REGISTRY_GET_VERSION, serve_version, write_text),
-    ROUTE("GET", "/subjects/{subject}/versions/{version}/referencedby", 0, OP_DESCRIBE, REGISTRY_LIST_REFERRERS, serve_list, write_id),
-    ROUTE("POST", "/subjects/{subject}", SCHEMA_BODY_MAX, OP_DESCRIBE, REGISTRY_LOOK_UP, serve_posted_schema, write_version),
-    ROUTE("POST", "/subjects/{subject}/versions", SCHEMA_BODY_MAX, OP_WRITE, REGISTRY_REGISTER, serve_posted_schema, write_new_id),
-    ROUTE("POST", "/compatibility/subjects/{subject}/versions", SCHEMA_BODY_MAX, OP_DESCRIBE, REGISTRY_CHECK, serve_posted_schema, NULL),
-    ROUTE("POST", "/compatibility/subjects/{subject}/versions/{version}", SCHEMA_BODY_MAX, OP_DESCRIBE, REGISTRY_CHECK, serve_posted_schema, NULL),
-    ROUTE("DELETE", "/subjects/{subject}", SETTINGS_BODY_MAX, OP_DELETE, REGISTRY_DELETE, serve_deletion, NULL),
-    ROUTE("DELETE", "/subjects/{subject}/versions/{version}", SETTINGS_BODY_MAX, OP_DELETE, REGISTRY_DELETE, serve_deletion, NULL),
-    ROUTE("GET", "/config", 0, OP_DESCRIBE, REGISTRY_GET_CONFIG, serve_settings, NULL),
-    ROUTE("PUT", "/config", SETTINGS_BODY_MAX, OP_ALTER_CONFIGS, REGISTRY_SET_CONFIG, serve_new_config, NULL),
-    ROUTE("DELETE", "/config", SETTINGS_BODY_MAX, OP_ALTER_CONFIGS, REGISTRY_SET_CONFIG, serve_settings, NULL),
-    ROUTE("GET", "/config/{subject}", 0, OP_DESCRIBE, REGISTRY_GET_CONFIG, serve_settings, NULL),
-    ROUTE("PUT", "/config/{subject}", SETTINGS_BODY_MAX, OP_ALTER_CONFIGS, REGISTRY_SET_CONFIG, serve_new_config, NULL),
-    ROUTE("DELETE", "/config/{subject}", SETTINGS_BODY_MAX, OP_ALTER_CONFIGS, REGISTRY_SET_CONFIG, serve_settings, NULL),
-    ROUTE("GET", "/mode", 0, OP_DESCRIBE, REGISTRY_GET_MODE, serve_settings, NULL),
-    ROUTE("PUT", "/mode", SETTINGS_BODY_MAX, OP_ALTER_CONFIGS, REGISTRY_SET_MODE, serve_new_mode, NULL),
-    ROUTE("DELETE", "/mode", SETTINGS_BODY_MAX, OP_ALTER_CONFIGS, REGISTRY_SET_MODE, serve_settings, NULL),
-    ROUTE("GET", "/mode/{subject}", 0, OP_DESCRIBE, REGISTRY_GET_MODE, serve_settings, NULL),
-    ROUTE("PUT", "/mode/{subject}", SETTINGS_BODY_MAX, OP_ALTER_CONFIGS, REGISTRY_SET_MODE, serve_new_mode, NULL),
-    ROUTE("DELETE", "/mode/{subject}", SETTINGS_BODY_MAX, OP_ALTER_CONFIGS, REGISTRY_SET_MODE, serve_settings, NULL),
-    ROUTE("POST", "/weir/take-over", SETTINGS_BODY_MAX, OP_ALTER_CONFIGS, REGISTRY_TAKE_OVER, serve_settings, NULL),
-    ROUTE("GET", "/schemas/types", 0, OP_DESCRIBE, 0, serve_types, NULL),
-    ROUTE("GET", "/v1/metadata/id", 0, OP_DESCRIBE, 0, serve_cluster_id, NULL),
-    ROUTE("GET", "/contexts", 0, OP_DESCRIBE, 0, serve_contexts, NULL),
-    ROUTE("GET", "/associations/resources/{namespace}/{topic}", 0, OP_DESCRIBE, 0, serve_associations, NULL),
-    ROUTE("GET", "/", 0, OP_DESCRIBE, 0, respond_with_settings, NULL),
+    ROUTE("GET", "/schemas/ids/{id}", 0, OP_DESCRIBE, REGISTRY_GET_ID, serve_id, write_schema,
+          P(SUBJECT) | P(DELETED) | P(FORMAT) | P(FETCH_MAX_ID)),
+    ROUTE("GET", "/schemas/ids/{id}/schema", 0, OP_DESCRIBE, REGISTRY_GET_ID, serve_id, write_text,
+          P(SUBJECT) | P(DELETED) | P(FORMAT)),
+    ROUTE("GET", "/schemas/ids/{id}/subjects", 0, OP_DESCRIBE, REGISTRY_GET_ID, serve_subjects, write_subject,
+          P(SUBJECT) | P(DELETED) | PAGE),
+    ROUTE("GET", "/schemas/ids/{id}/versions", 0, OP_DESCRIBE, REGISTRY_GET_ID, serve_list, write_place,
+          P(SUBJECT) | P(DELETED) | PAGE | P(NORMALIZE)),
+    ROUTE("GET", "/schemas/guids/{guid}", 0, OP_DESCRIBE, REGISTRY_GET_ID, serve_id, write_schema,
+          P(FORMAT)),
+    ROUTE("GET", "/schemas/guids/{guid}/ids", 0, OP_DESCRIBE, REGISTRY_GET_ID, serve_id, write_context_ids, 0),
+    ROUTE("GET", "/schemas", 0, OP_DESCRIBE, REGISTRY_LIST, serve_schemas, write_version,
+          P(SUBJECT_PREFIX) | P(DELETED) | P(LATEST_ONLY) | P(ALIASES) | PAGE),
+    ROUTE("GET", "/subjects", 0, OP_DESCRIBE, REGISTRY_LIST, serve_subjects, write_subject,
+          P(SUBJECT_PREFIX) | P(DELETED) | P(DELETED_ONLY) | PAGE),
+    ROUTE("GET", "/subjects/{subject}/versions", 0, OP_DESCRIBE, REGISTRY_LIST_VERSIONS, serve_list, write_number,
+          P(DELETED) | P(DELETED_ONLY) | P(DELETED_AS_NEGATIVE) | PAGE),
+    ROUTE("GET", "/subjects/{subject}/versions/{version}", 0, OP_DESCRIBE, REGISTRY_GET_VERSION, serve_version, write_version,
+          P(DELETED) | P(FORMAT) | P(NORMALIZE)),
+    ROUTE("GET", "/subjects/{subject}/versions/{version}/schema", 0, OP_DESCRIBE, REGISTRY_GET_VERSION, serve_version, write_text,
+          P(DELETED) | P(FORMAT)),
+    ROUTE("GET", "/subjects/{subject}/versions/{version}/referencedby", 0, OP_DESCRIBE, REGISTRY_LIST_REFERRERS, serve_list, write_id,
+          P(DELETED) | PAGE),
+    ROUTE("GET", "/subjects/{subject}/metadata", 0, OP_DESCRIBE, REGISTRY_FIND_BY_METADATA, serve_by_metadata, write_version,
+          P(KEY) | P(VALUE) | P(DELETED) | P(FORMAT)),
+    ROUTE("POST", "/subjects/{subject}", SCHEMA_BODY_MAX, OP_DESCRIBE, REGISTRY_LOOK_UP, serve_posted_schema, write_version,
+          P(NORMALIZE) | P(DELETED) | P(FORMAT)),
+    ROUTE("POST", "/subjects/{subject}/versions", SCHEMA_BODY_MAX, OP_WRITE, REGISTRY_REGISTER, serve_posted_schema, write_registered,
+          P(NORMALIZE) | P(FORMAT)),
+    ROUTE("POST", "/compatibility/subjects/{subject}/versions", SCHEMA_BODY_MAX, OP_DESCRIBE, REGISTRY_CHECK, serve_posted_schema, NULL,
+          P(NORMALIZE) | P(VERBOSE)),
+    ROUTE("POST", "/compatibility/subjects/{subject}/versions/{version}", SCHEMA_BODY_MAX, OP_DESCRIBE, REGISTRY_CHECK, serve_posted_schema, NULL,
+          P(NORMALIZE) | P(VERBOSE)),
+    ROUTE("DELETE", "/subjects/{subject}", SMALL_BODY_MAX, OP_DELETE, REGISTRY_DELETE, serve_deletion, NULL,
+          P(PERMANENT)),
+    ROUTE("DELETE", "/subjects/{subject}/versions/{version}", SMALL_BODY_MAX, OP_DELETE, REGISTRY_DELETE, serve_deletion, NULL,
+          P(PERMANENT)),
+    ROUTE("GET", "/config", 0, OP_DESCRIBE, REGISTRY_GET_CONFIG, serve_settings, NULL,
+          P(DEFAULT_TO_GLOBAL)),
+    ROUTE("PUT", "/config", SETTINGS_TEXT_MAX, OP_ALTER_CONFIGS, REGISTRY_SET_CONFIG, serve_new_config, NULL, 0),
+    ROUTE("DELETE", "/config", SMALL_BODY_MAX, OP_ALTER_CONFIGS, REGISTRY_SET_CONFIG, serve_settings, NULL, 0),
+    ROUTE("GET", "/config/{subject}", 0, OP_DESCRIBE, REGISTRY_GET_CONFIG, serve_settings, NULL,
+          P(DEFAULT_TO_GLOBAL)),
+    ROUTE("PUT", "/config/{subject}", SETTINGS_TEXT_MAX, OP_ALTER_CONFIGS, REGISTRY_SET_CONFIG, serve_new_config, NULL, 0),
+    ROUTE("DELETE", "/config/{subject}", SMALL_BODY_MAX, OP_ALTER_CONFIGS, REGISTRY_SET_CONFIG, serve_settings, NULL, 0),
+    ROUTE("GET", "/mode", 0, OP_DESCRIBE, REGISTRY_GET_MODE, serve_settings, NULL,
+          P(DEFAULT_TO_GLOBAL)),
+    ROUTE("PUT", "/mode", SMALL_BODY_MAX, OP_ALTER_CONFIGS, REGISTRY_SET_MODE, serve_new_mode, NULL,
+          P(FORCE)),
+    ROUTE("DELETE", "/mode", SMALL_BODY_MAX, OP_ALTER_CONFIGS, REGISTRY_SET_MODE, serve_settings, NULL, 0),
+    ROUTE("GET", "/mode/{subject}", 0, OP_DESCRIBE, REGISTRY_GET_MODE, serve_settings, NULL,
+          P(DEFAULT_TO_GLOBAL)),
+    ROUTE("PUT", "/mode/{subject}", SMALL_BODY_MAX, OP_ALTER_CONFIGS, REGISTRY_SET_MODE, serve_new_mode, NULL,
+          P(FORCE)),
+    ROUTE("DELETE", "/mode/{subject}", SMALL_BODY_MAX, OP_ALTER_CONFIGS, REGISTRY_SET_MODE, serve_settings, NULL, 0),
+    ROUTE("POST", "/weir/take-over", SMALL_BODY_MAX, OP_ALTER_CONFIGS, REGISTRY_TAKE_OVER, serve_settings, NULL, 0),
+    ROUTE("GET", "/schemas/types", 0, OP_DESCRIBE, 0, serve_types, NULL, 0),
+    ROUTE("GET", "/v1/metadata/id", 0, OP_DESCRIBE, 0, serve_cluster_id, NULL, 0),
+    ROUTE("GET", "/contexts", 0, OP_DESCRIBE, 0, serve_contexts, NULL,
+          PAGE),
+    ROUTE("GET", "/associations/resources/{namespace}/{topic}", 0, OP_DESCRIBE, 0, serve_associations, NULL,
+          P(RESOURCE_TYPE) | P(ASSOCIATION_TYPE) | P(LIFECYCLE) | PAGE),
+    ROUTE("GET", "/", 0, OP_DESCRIBE, 0, respond_with_settings, NULL, 0),
     {0},
 };
 /* clang-format on */

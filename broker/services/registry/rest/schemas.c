@@ -5,6 +5,7 @@
  *                                                                     └─── with the fingerprint ───┘ */
 #include "broker/services/registry/rest/rest_internal.h"
 #include "proto/schema/Registry.h"
+#include "schema/contract.h"
 
 enum { COMPARISONS_MAX = 50 /* while other clients register in the same subject */, OBJECTIONS_MAX = 5 };
 
@@ -109,12 +110,13 @@ static struct slice print_schema(struct parser *p, const struct schema *s, enum 
 
 /* ---- a stored schema in the response ---- */
 
-static void serialize_result(struct exchange *x)
+static void format_result(struct exchange *x)
 {
+    const enum schema_style style = x->result.type == SCHEMA_AVRO ? SCHEMA_INLINED : SCHEMA_SERIALIZED;
     struct parser p;
 
     parser_begin(&p, x);
-    x->result.text = print_schema(&p, parse_entry(&p, &x->result).schema, SCHEMA_SERIALIZED, &x->call_arena);
+    x->result.text = print_schema(&p, parse_entry(&p, &x->result).schema, style, &x->call_arena);
     parser_end(&p, x->result.text.p);
 }
 
@@ -126,8 +128,13 @@ static void write_result(struct exchange *x)
 
 void respond_with_result(struct exchange *x)
 {
-    if (x->wants_serialized && x->result.type == SCHEMA_PROTOBUF && x->route->operation != REGISTRY_REGISTER)
-        exchange_work(x, serialize_result, write_result);
+    /* Each format is for one type of schema. A leader that runs weir 0.3.0 returns no text from a registration. */
+    const struct slice format = x->parameters[P_FORMAT];
+
+    if (x->result.text.len > 0 &&
+        ((x->result.type == SCHEMA_PROTOBUF && slice_is_caseless(format, "serialized")) ||
+         (x->result.type == SCHEMA_AVRO && slice_is_caseless(format, "resolved"))))
+        exchange_work(x, format_result, write_result);
     else
         write_result(x);
 }
@@ -139,23 +146,63 @@ static bool has_content(const struct doc *d)
     for (int i = 0; d && i < d->n; i++)
         if (has_content(&d->v[i]))
             return true;
-    return d && d->kind != DOC_NULL && d->kind != DOC_OBJECT && d->kind != DOC_ARRAY;
+    return d && d->kind != DOC_NULL && d->kind != DOC_FALSE && d->kind != DOC_OBJECT && d->kind != DOC_ARRAY;
+}
+
+/* The last three are what a response adds, so that a client may post what it has fetched. */
+static bool has_only_known_members(struct parser *p, const struct doc *body)
+{
+    static const char *const known[] = {"schema",  "schemaType", "references", "metadata", "ruleSet", "id",
+                                        "version", "guid",       "subject",    "ts",       "deleted"};
+
+    for (int i = 0; body->kind == DOC_OBJECT && i < body->n; i++) {
+        bool is_known = false;
+
+        for (size_t k = 0; k < sizeof(known) / sizeof(*known); k++)
+            is_known |= slice_is(body->v[i].name, known[k]);
+        if (!is_known && has_content(&body->v[i]))
+            return schema_fail(&p->work, "it has the member '%.100s', which weir doesn't support",
+                               (const char *)body->v[i].name.p);
+    }
+    return true;
+}
+
+static bool read_contract(struct parser *p, const struct doc *body)
+{
+    const struct contract c = contract_read(&p->arena, doc_get(body, "metadata"), doc_get(body, "ruleSet"));
+    const char *problem = contract_problem(&p->arena, &c);
+
+    if (problem)
+        return schema_fail(&p->work, "in its metadata or ruleSet, %s", problem);
+    p->x->call.in.extras = contract_text(&p->x->http->arena, &c);
+    return true;
+}
+
+/* An import names the id, and may name the GUID. The version -1 stands for the next one, unless the schema is the latest already. */
+static bool read_place(struct parser *p, const struct doc *body)
+{
+    const struct slice guid = doc_string(doc_get(body, "guid"));
+    struct RegistryRequest *in = &p->x->call.in;
+    int64_t number;
+
+    in->id = doc_int(doc_get(body, "id"), 1, INT32_MAX, &number) ? (int32_t)number : 0;
+    in->version = doc_int(doc_get(body, "version"), 1, INT32_MAX, &number) ? (int32_t)number : 0;
+    in->latest_only = !in->id && doc_int_or_zero(doc_get(body, "version")) == VERSION_LATEST;
+    return !in->id || guid.len == 0 || guid_parse(guid, &in->guid) ||
+           schema_fail(&p->work, "its guid is invalid");
 }
 
 static bool read_members(struct parser *p, const struct doc *body)
 {
-    static const char *const unsupported[] = {"ruleSet", "metadata", "schemaTagsToAdd", "schemaTagsToRemove"};
     const struct slice type_name = doc_string(doc_get(body, "schemaType"));
     struct RegistryRequest *in = &p->x->call.in;
     struct arena *a = &p->x->http->arena;
     enum schema_type type = SCHEMA_AVRO;
     struct references references;
-    int64_t number;
 
-    for (size_t i = 0; i < sizeof(unsupported) / sizeof(*unsupported); i++)
-        if (has_content(doc_get(body, unsupported[i])))
-            return schema_fail(&p->work, "it has '%s', but weir has no rules, metadata and tags",
-                               unsupported[i]);
+    if (!has_only_known_members(p, body) || !read_contract(p, body) ||
+        (in->operation == REGISTRY_REGISTER && !read_place(p, body)))
+        return false;
     if (type_name.len > 0 && !schema_type_by_name(type_name, &type))
         return schema_fail(&p->work, "the schemaType must be AVRO, PROTOBUF or JSON");
     if (!references_read(&p->work, doc_get(body, "references"), &references))
@@ -163,10 +210,6 @@ static bool read_members(struct parser *p, const struct doc *body)
     for (const struct reference *r = references.v; r < references.v + references.n; r++)
         *vector_add(a, &p->x->references) =
             (struct reference){arena_copy(a, r->name), arena_copy(a, r->subject), r->version};
-    if (in->operation == REGISTRY_REGISTER) {
-        in->id = doc_int(doc_get(body, "id"), 1, INT32_MAX, &number) ? (int32_t)number : 0;
-        in->version = doc_int(doc_get(body, "version"), 1, INT32_MAX, &number) ? (int32_t)number : 0;
-    }
     in->type = (int8_t)type;
     in->text = arena_copy(a, doc_string(doc_get(body, "schema")));
     in->references = references_text(&references, a);
@@ -176,6 +219,7 @@ static bool read_members(struct parser *p, const struct doc *body)
     if (in->text.len + in->references.len > SCHEMA_TEXT_MAX)
         return exchange_fail(p->x, SR_TOO_LARGE, "The schema has more than %d bytes", SCHEMA_TEXT_MAX);
     return in->text.len > 0 ||
+           (in->operation == REGISTRY_REGISTER && in->extras.len > 0 && !in->id && !in->version) ||
            schema_fail(&p->work, "the body needs the member 'schema', with the schema as a string");
 }
 
@@ -303,7 +347,8 @@ static void compare_with_versions(struct exchange *x)
     if (x->result.id || x->route->operation == REGISTRY_LOOK_UP)
         return;
     parser_begin(&p, x);
-    const struct schema_identity posted = parse_request(&p, false);
+    const struct schema_identity posted =
+        parse_request(&p, x->call.out.accepts_flaws && x->call.in.type == SCHEMA_AVRO);
 
     if (posted.schema)
         check_each(&p, ENTRY_TO_CHECK, &posted, check_compatibility);
@@ -318,7 +363,7 @@ static void write_verdict(struct exchange *x)
 {
     json_open(&x->json, NULL, '{');
     json_bool(&x->json, "is_compatible", x->objections.n == 0);
-    if (exchange_flag(x, "verbose")) {
+    if (exchange_flag(x, P_VERBOSE)) {
         json_open(&x->json, "messages", '[');
         for (int i = 0; i < x->objections.n; i++)
             json_str(&x->json, NULL, x->objections.v[i]);
@@ -385,7 +430,7 @@ static void on_imports_found(struct exchange *x)
 }
 
 /* Ids belong to all subjects, so choosing one takes a right on the cluster. */
-static void on_body_read(struct exchange *x)
+static void find_imports(struct exchange *x)
 {
     if (x->call.in.id)
         exchange_authorize(x, OP_ALTER_CONFIGS, SLICE_NULL);
@@ -404,12 +449,48 @@ static void on_body_read(struct exchange *x)
         on_imports_found(x);
 }
 
+/* It runs in the pool. */
+static void take_latest_schema(struct exchange *x)
+{
+    const registry_entry *latest = exchange_first_result(x);
+    struct schema_work w = schema_work_begin(&x->http->arena, x->rest->seed);
+    struct RegistryRequest *in = &x->call.in;
+
+    if (!latest || !references_parse(&w, latest->references, &x->references)) {
+        exchange_fail(x, SR_INVALID_SCHEMA, "The latest version of the subject can't be read");
+        return;
+    }
+    in->type = latest->type;
+    in->text = arena_copy(w.arena, latest->text);
+    in->references = references_text(&x->references, w.arena);
+    in->version = 0;
+    x->call.out.entries.n = 0;
+}
+
+static void on_latest_found(struct exchange *x)
+{
+    exchange_work(x, take_latest_schema, find_imports);
+}
+
+/* A registration with metadata or rules, but without a schema, means the schema of the latest version. */
+static void on_body_read(struct exchange *x)
+{
+    if (x->call.in.text.len > 0) {
+        find_imports(x);
+        return;
+    }
+    x->call.in.operation = REGISTRY_GET_VERSION;
+    x->call.in.version = VERSION_LATEST;
+    x->call.in.text = SLICE("");
+    exchange_call(x, on_latest_found);
+}
+
 void serve_posted_schema(struct exchange *x)
 {
     struct RegistryRequest *in = &x->call.in;
 
-    in->normalize = exchange_flag(x, "normalize") ? NORMALIZE_YES : NORMALIZE_UNSET;
-    in->with_deleted = in->operation == REGISTRY_LOOK_UP && exchange_flag(x, "deleted");
-    in->with_imports = x->wants_serialized;
+    in->normalize = exchange_flag(x, P_NORMALIZE) ? NORMALIZE_YES : NORMALIZE_UNSET;
+    in->with_deleted = exchange_flag(x, P_DELETED);
+    in->with_imports = x->wants_format;
     exchange_work(x, read_body, on_body_read);
 }

@@ -49,9 +49,12 @@ static bool may_grow(struct registry_step *s, size_t bytes)
                        "The broker has no memory for more schemas of this user. Delete some permanently");
 }
 
-static bool may_add_setting(struct registry_step *s, bool exists)
+/* `old` is NULL if the subject doesn't exist. */
+static bool may_store_setting(struct registry_step *s, const struct charge *old, size_t text_bytes)
 {
-    return exists || !s->in->subject.p || may_grow(s, ITEM_BYTES + s->in->subject.len);
+    const size_t bytes = ITEM_BYTES + s->in->subject.len + text_bytes;
+
+    return !s->in->subject.p || (old && old->bytes >= bytes) || may_grow(s, bytes);
 }
 
 /* ---- comparing a schema with a subject's versions ---- */
@@ -75,18 +78,29 @@ static registry_entry requested_entry(const struct registry_step *s, bool is_nor
                             .extras = SLICE("")};
 }
 
+/* With the version -1, a registration asks for its schema to be the latest. */
+static bool may_be_meant(const struct registry_step *s, const struct subject_version *v,
+                         enum contract_match match)
+{
+    const bool wants_latest = s->in->operation == REGISTRY_REGISTER && s->in->latest_only;
+
+    return step_match_contract(s, v) == match &&
+           (!wants_latest || v == version_find(s->subject, VERSION_LATEST, false));
+}
+
 /* Returns the newest version with that text, and prefers a live one. An import names the version or the id that it means. */
-static const struct subject_version *find_text(const struct registry_step *s, bool is_normalized)
+static const struct subject_version *find_text(const struct registry_step *s, bool is_normalized,
+                                               enum contract_match match)
 {
     const registry_entry e = requested_entry(s, is_normalized);
-    const struct content_hash hash = entry_hash(s->reg, &e);
+    const struct content_hash hash = entry_hash(s->reg, &e, &s->contract.named);
     const struct subject_version *deleted = NULL;
 
     for (int i = s->subject ? s->subject->versions.n - 1 : -1; i >= 0; i--) {
         const struct subject_version *v = s->subject->versions.v[i];
 
-        if (!stored_schema_is(v->schema, hash) || (e.version && e.version != v->number) ||
-            (e.id && e.id != v->schema->id))
+        if (memcmp(v->schema->hash.text, hash.text, sizeof(hash.text)) != 0 || !may_be_meant(s, v, match) ||
+            (e.version && e.version != v->number) || (e.id && e.id != v->schema->id))
             continue;
         if (!v->is_deleted)
             return v;
@@ -96,25 +110,27 @@ static const struct subject_version *find_text(const struct registry_step *s, bo
 }
 
 /* A shortcut for the usual case, in which a producer posts the very text that is stored. Otherwise the broker asks schema_is_same(). */
-static const struct subject_version *find_same_schema(const struct registry_step *s)
+static const struct subject_version *find_same_schema(const struct registry_step *s,
+                                                      enum contract_match match)
 {
-    const struct subject_version *v = find_text(s, false);
+    const struct subject_version *v = find_text(s, false, match);
 
-    return v || !normalizes(s) ? v : find_text(s, true);
+    return v || !normalizes(s) ? v : find_text(s, true, match);
 }
 
 /* The broker has to parse each of these, so only the newest ones of a huge subject are sent. An import means its text exactly. */
 static bool may_equal_request(const struct registry_step *s, struct schema_summary posted,
-                              const struct subject_version *v)
+                              const struct subject_version *v, enum contract_match match)
 {
     const struct RegistryRequest *in = s->in;
 
-    return in->operation != REGISTRY_CHECK && !in->id && !in->version &&
+    return in->operation != REGISTRY_CHECK && may_be_meant(s, v, match) && !in->id && !in->version &&
            (!v->is_deleted || in->with_deleted) && s->bytes < COMPARED_BYTES_MAX &&
            schema_may_be_same(posted, v->schema->summary);
 }
 
-/* Adds all that a broker needs to compare the request's schema, the newest version first. */
+/* Adds all that a broker needs to compare the request's schema, the newest version first. The broker takes the first equal version, so
+ * those with inherited rules come last: a client that names no rules may not run them either. */
 static bool add_versions_to_compare(struct registry_step *s, enum compatibility level)
 {
     int n_to_check = level == COMPAT_NONE ? 0 : level >= COMPAT_BACKWARD_TRANSITIVE ? INT32_MAX : 1;
@@ -128,22 +144,46 @@ static bool add_versions_to_compare(struct registry_step *s, enum compatibility 
 
     for (int i = s->subject ? s->subject->versions.n - 1 : -1; i >= 0; i--) {
         const struct subject_version *v = s->subject->versions.v[i];
-        const int roles = (!v->is_deleted && n_to_check-- > 0 ? ENTRY_TO_CHECK : 0) |
-                          (may_equal_request(s, posted, v) ? ENTRY_MAY_EQUAL : 0);
+        const int roles =
+            (!v->is_deleted && step_shares_group(s, v) && n_to_check-- > 0 ? ENTRY_TO_CHECK : 0) |
+            (may_equal_request(s, posted, v, CONTRACT_AS_NAMED) ? ENTRY_MAY_EQUAL : 0);
 
         if (roles && !step_add_entry(s, v, roles, WITH_IMPORTS))
             return false;
     }
+    for (int i = s->subject ? s->subject->versions.n - 1 : -1; i >= 0; i--)
+        if (may_equal_request(s, posted, s->subject->versions.v[i], CONTRACT_AS_INHERITED) &&
+            !step_add_entry(s, s->subject->versions.v[i], ENTRY_MAY_EQUAL, WITH_IMPORTS))
+            return false;
     return true;
+}
+
+static bool has_version_as_named(const struct registry_step *s)
+{
+    for (int i = 0; s->subject && i < s->subject->versions.n; i++)
+        if (may_be_meant(s, s->subject->versions.v[i], CONTRACT_AS_NAMED))
+            return true;
+    return false;
+}
+
+/* Returns true if the shortcut has found the request's version. */
+static bool respond_with_same_schema(struct registry_step *s)
+{
+    const struct subject_version *v;
+
+    step_plan_contract(s);
+    v = find_same_schema(s, CONTRACT_AS_NAMED);
+    /* With a fingerprint, the broker has compared the versions that are as named. */
+    if (!v && (s->in->version || s->in->fingerprint || !has_version_as_named(s)))
+        v = find_same_schema(s, CONTRACT_AS_INHERITED);
+    if (v)
+        step_add_entry(s, v, ENTRY_RESULT, s->in->with_imports ? WITH_IMPORTS : WITH_TEXT);
+    return v;
 }
 
 static void look_up_schema(struct registry_step *s)
 {
-    const struct subject_version *v = find_same_schema(s);
-
-    if (v)
-        step_add_entry(s, v, ENTRY_RESULT, s->in->with_imports ? WITH_IMPORTS : WITH_TEXT);
-    else if (step_need_subject(s, s->in->with_deleted))
+    if (!respond_with_same_schema(s) && step_need_subject(s, s->in->with_deleted))
         add_versions_to_compare(s, COMPAT_NONE);
 }
 
@@ -154,10 +194,11 @@ static void check_schema(struct registry_step *s)
     const struct subject_version *v =
         s->in->version > 0 ? step_need_version(s, false) : version_find(s->subject, s->in->version, false);
 
+    step_plan_contract(s);
     if (s->out->status || !add_versions_to_compare(s, s->in->version ? COMPAT_NONE : level))
         return;
     s->out->level = (int8_t)level;
-    if (v && level != COMPAT_NONE)
+    if (v && level != COMPAT_NONE && step_shares_group(s, v))
         step_add_entry(s, v, ENTRY_TO_CHECK, WITH_IMPORTS);
 }
 
@@ -173,9 +214,31 @@ static int64_t fingerprint(const struct registry_step *s)
     return (int64_t)(hash | 1);
 }
 
+/* Rule 5. A GUID is the MD5 of texts without separators, so different schemas can have the same one, by chance or on purpose. */
+static bool choose_guid(struct registry_step *s, registry_entry *e, struct content_hash hash)
+{
+    struct schema_work w = schema_work_begin(&s->fx->arena, s->reg->seed);
+
+    e->guid = e->id && !uuid_is_zero(s->in->guid) ? s->in->guid : entry_compute_guid(&w, e);
+
+    const struct stored_schema *other = stored_schema_of_guid(s->reg, e->guid);
+
+    return !other || stored_schema_is(other, hash) ||
+           step_refuse(s, SR_NOT_PERMITTED,
+                       "The schema would have the GUID of another schema, whose id is %d. Change the schema "
+                       "or its metadata",
+                       other->id);
+}
+
+/* Also gives the entry its contract and its GUID. */
 static bool choose_id(struct registry_step *s, registry_entry *e)
 {
-    const struct content_hash hash = entry_hash(s->reg, e);
+    struct contract_digest contract;
+
+    if (!step_give_contract(s, e, &contract))
+        return false;
+
+    const struct content_hash hash = entry_hash(s->reg, e, &contract);
     const struct stored_schema *known =
         e->id ? stored_schema_find(s->reg, e->id) : map_get(&s->reg->by_hash, slice_of(&hash, sizeof(hash)));
 
@@ -192,6 +255,12 @@ static bool choose_id(struct registry_step *s, registry_entry *e)
                            e->id, s->last_ids.deleted);
     if (!known && !e->id && s->last_ids.used == INT32_MAX)
         return step_refuse(s, SR_STORE_FAILED, "All ids are used up");
+    if (!known && !choose_guid(s, e, hash))
+        return false;
+    if (known) { /* for weir 0.3.0, another spelling of the rules would be another schema */
+        e->extras = arena_copy(s->arena, known->extras);
+        e->guid = known->guid;
+    }
     if (!e->id)
         e->id = known ? known->id : s->last_ids.used + 1;
     return true;
@@ -210,45 +279,40 @@ static bool choose_version(struct registry_step *s, registry_entry *e)
 
     if (e->version && e->version != next && step_mode(s) != MODE_IMPORT)
         return step_refuse(s, SR_INVALID_SCHEMA, "The next version of the subject '%s' is %d", s->name, next);
-    if (taken && taken->schema->id != e->id)
+    if (taken && e->id && taken->schema->id != e->id)
         return step_refuse(s, SR_OTHER_ID, "Version %d of the subject '%s' has the id %d", e->version,
                            s->name, taken->schema->id);
     e->version = e->version ? e->version : next;
     return true;
 }
 
-/* Confluent passes rules on to each new version. Without them, clients might stop encrypting a field. */
-static bool needs_no_rules(struct registry_step *s)
+/* Of the versions that were to be compared, only the imports stay: the broker may have to parse the result. */
+static void respond_with_new_version(struct registry_step *s, registry_entry e)
 {
-    const struct subject_version *latest = version_find(s->subject, VERSION_LATEST, false);
+    int n = 0;
 
-    if (!step_config(s).has_rules && (!latest || latest->schema->extras.len == 0))
-        return true;
-    return step_refuse(
-        s, SR_NOT_PERMITTED,
-        "Subject '%s' has rules or metadata from another registry, which weir can't pass on to a new version",
-        s->name);
+    for (int i = 0; i < s->entries.n && s->in->with_imports; i++)
+        if (s->entries.v[i].roles & ENTRY_IMPORT)
+            s->entries.v[n++] = s->entries.v[i];
+    s->entries.n = n;
+    e.text = arena_copy(s->arena, e.text);
+    e.references = arena_copy(s->arena, e.references);
+    *vector_add(s->arena, &s->entries) = e;
 }
 
 static void register_schema(struct registry_step *s)
 {
-    const struct subject_version *same = find_same_schema(s);
     registry_entry e = requested_entry(s, normalizes(s));
 
-    if (same) {
-        step_add_entry(s, same, ENTRY_RESULT, WITHOUT_TEXT);
-        return;
-    }
-    if (!add_versions_to_compare(s, step_mode(s) == MODE_IMPORT ? COMPAT_NONE : step_config(s).level))
+    if (respond_with_same_schema(s) ||
+        !add_versions_to_compare(s, step_mode(s) == MODE_IMPORT ? COMPAT_NONE : step_config(s).level))
         return;
     s->out->fingerprint = fingerprint(s);
-    if (s->in->fingerprint != s->out->fingerprint || !may_change_subject(s) || !needs_no_rules(s) ||
-        !choose_id(s, &e) || !choose_version(s, &e) || !may_grow(s, entry_bytes(&e)))
+    if (s->in->fingerprint != s->out->fingerprint || !may_change_subject(s) || !choose_version(s, &e) ||
+        !choose_id(s, &e) || !may_grow(s, entry_bytes(&e)))
         return;
     record_version(s, &e, s->user);
-    e.text = e.references = SLICE("");
-    s->entries.n = 0;
-    *vector_add(s->arena, &s->entries) = e;
+    respond_with_new_version(s, e);
 }
 
 /* ---- deleting ---- */
@@ -345,20 +409,29 @@ static void delete_subject_or_version(struct registry_step *s)
 static void set_config(struct registry_step *s)
 {
     const struct RegistryRequest *in = s->in;
+    struct arena *a = &s->fx->arena;
+    const struct doc *changes = settings_parse_object(a, in->settings);
     struct subject_config config = {0};
 
-    if (!in->level && !in->normalize)
+    if (!request_has_settings(in))
         get_subject_config(s);
     else if (s->subject)
         config = s->subject->config;
-    if (config.has_rules)
-        step_refuse(
-            s, SR_NOT_PERMITTED,
-            "These settings have rules from another registry, which a change would drop. Delete them first");
+
+    struct further_settings further = settings_parse(a, config.further);
+
+    settings_apply(a, &further, changes);
+    config.further = settings_text(a, &further);
+    if (config.further.len > SETTINGS_TEXT_MAX)
+        step_refuse(s, SR_TOO_LARGE, "The settings would have more than %d bytes", SETTINGS_TEXT_MAX);
+    if (doc_is(doc_get(changes, "compatibility"), DOC_NULL))
+        config.level = COMPAT_UNSET;
+    if (doc_is(doc_get(changes, "normalize"), DOC_NULL))
+        config.normalize = NORMALIZE_UNSET;
     config.level = in->level ? (enum compatibility)in->level : config.level;
     config.normalize = in->normalize ? (enum normalization)in->normalize : config.normalize;
     if (!s->out->status && may_change_subject(s) &&
-        may_add_setting(s, s->subject && s->subject->config_charge.owner))
+        may_store_setting(s, s->subject ? &s->subject->config_charge : NULL, config.further.len))
         record_config(s, config);
 }
 
@@ -383,7 +456,7 @@ static void set_mode(struct registry_step *s)
              has_live_versions(s))
         step_refuse(s, SR_NOT_PERMITTED,
                     "There are schemas already. force=true sets the mode IMPORT all the same");
-    if (!s->out->status && may_add_setting(s, s->subject && s->subject->mode_charge.owner))
+    if (!s->out->status && may_store_setting(s, s->subject ? &s->subject->mode_charge : NULL, 0))
         record_mode(s, s->in->mode);
 }
 
@@ -425,6 +498,7 @@ static void (*const OPERATIONS[REGISTRY_OPS])(struct registry_step *s) = {
     [REGISTRY_SET_MODE] = set_mode,
     [REGISTRY_TAKE_OVER] = take_over,
     [REGISTRY_LIST_IDS] = list_subject_ids,
+    [REGISTRY_FIND_BY_METADATA] = find_version_by_metadata,
 };
 
 static bool is_valid_request(const struct RegistryRequest *in)
@@ -438,7 +512,8 @@ static bool is_valid_request(const struct RegistryRequest *in)
            (uint8_t)in->normalize <= NORMALIZE_YES && in->id >= 0 &&
            in->version >= (in->operation == REGISTRY_REGISTER ? 0 : VERSION_LATEST) &&
            in->text.len <= SCHEMA_TEXT_MAX && in->normalized_text.len <= SCHEMA_TEXT_MAX &&
-           in->references.len <= REFERENCES_TEXT_MAX && utf8_ok(in->text) && utf8_ok(in->normalized_text);
+           in->references.len <= REFERENCES_TEXT_MAX && in->extras.len <= CONTRACT_TEXT_MAX &&
+           in->settings.len <= SETTINGS_TEXT_MAX && utf8_ok(in->text) && utf8_ok(in->normalized_text);
 }
 
 void registry_request(void *core, struct step_request *r, struct step_time now, struct step_effects *fx)
@@ -479,5 +554,5 @@ void registry_refuse(struct step_request *r, enum err err)
 
     out->error_code = err_wire(err);
     out->message = SLICE("");
-    out->entries.n = out->ids.n = 0;
+    out->entries.n = out->ids.n = out->guids.n = 0;
 }

@@ -1,6 +1,7 @@
 /* Builds the registry's responses, and decides the operations that only read. */
 #include "base/text/text.h"
 #include "broker/services/registry/state/registry_internal.h"
+#include "proto/schema_id.h"
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -120,6 +121,26 @@ void get_subject_version(struct registry_step *s)
         step_add_entry(s, v, ENTRY_RESULT, s->in->with_imports ? WITH_IMPORTS : WITH_TEXT);
 }
 
+void find_version_by_metadata(struct registry_step *s)
+{
+    const struct contract wanted = contract_parse(&s->fx->arena, s->in->extras);
+    const struct contract_digest digest = contract_digest_of(s->reg, &s->fx->arena, &wanted);
+
+    if (!step_need_subject(s, s->in->with_deleted))
+        return;
+    for (int i = s->subject->versions.n - 1; i >= 0; i--) {
+        const struct subject_version *v = s->subject->versions.v[i];
+
+        if ((!v->is_deleted || s->in->with_deleted) &&
+            contract_digest_includes(&v->schema->contract, &digest)) {
+            step_add_entry(s, v, ENTRY_RESULT, s->in->with_imports ? WITH_IMPORTS : WITH_TEXT);
+            return;
+        }
+    }
+    step_refuse(s, SR_NO_SCHEMA, "Schema not found: no version of the subject '%s' has this metadata",
+                s->name);
+}
+
 /* The request's own references come last, in their order. */
 void get_request_imports(struct registry_step *s)
 {
@@ -190,9 +211,15 @@ void list_subject_ids(struct registry_step *s)
     const int n = s->subject ? s->subject->versions.n : 0;
 
     s->out->ids.v = arena_alloc(s->arena, (size_t)n * sizeof(*s->out->ids.v));
-    for (int i = 0; i < n; i++)
-        if (!s->subject->versions.v[i]->is_deleted)
-            s->out->ids.v[s->out->ids.n++] = s->subject->versions.v[i]->schema->id;
+    s->out->guids.v = arena_alloc(s->arena, (size_t)n * sizeof(*s->out->guids.v));
+    for (int i = 0; i < n; i++) {
+        const struct subject_version *v = s->subject->versions.v[i];
+
+        if (v->is_deleted)
+            continue;
+        s->out->ids.v[s->out->ids.n++] = v->schema->id;
+        s->out->guids.v[s->out->guids.n++] = v->schema->guid;
+    }
 }
 
 bool stored_schema_refers_to(const struct stored_schema *schema, struct slice subject, int32_t number)
@@ -217,7 +244,7 @@ void list_version_referrers(struct registry_step *s)
         list_each (at, &schema->versions) {
             const struct subject_version *v = container_of(at, struct subject_version, of_schema);
 
-            if (!v->is_deleted) {
+            if (!v->is_deleted || s->in->with_deleted) {
                 step_add_entry(s, v, ENTRY_RESULT, WITHOUT_TEXT);
                 break;
             }
@@ -236,28 +263,40 @@ static bool is_repeated_later(const struct subject_version *v, bool with_deleted
     return false;
 }
 
-void get_schema_by_id(struct registry_step *s)
+/* `n_passed` counts the versions of all pages. */
+static void add_versions_of_schema(struct registry_step *s, const struct stored_schema *schema, int *n_passed,
+                                   int *n_added)
 {
-    const struct stored_schema *schema = stored_schema_find(s->reg, s->in->id);
-    int n_passed = 0, n_added = 0;
-
-    if (!schema) {
-        step_refuse(s, SR_NO_SCHEMA, "Schema %d not found", s->in->id);
-        return;
-    }
     list_each (it, &schema->versions) {
         const struct subject_version *v = container_of(it, struct subject_version, of_schema);
 
         /* As a rule the first page is enough. Later ones are long, because each walks the list from its start. */
-        if (n_added == (s->in->skip > 0 ? LATER_ID_PAGE_ENTRIES : ID_PAGE_ENTRIES)) {
-            end_page(s, SLICE_NULL, n_passed);
+        if (*n_added == (s->in->skip > 0 ? LATER_ID_PAGE_ENTRIES : ID_PAGE_ENTRIES)) {
+            end_page(s, SLICE_NULL, *n_passed);
             return;
         }
-        if (n_passed++ < s->in->skip || (v->is_deleted && !s->in->with_deleted) ||
+        if ((*n_passed)++ < s->in->skip || (v->is_deleted && !s->in->with_deleted) ||
             (s->in->latest_only && is_repeated_later(v, s->in->with_deleted)))
             continue;
-        step_add_entry(s, v, ENTRY_RESULT, n_added++ == 0 ? requested_detail(s) : WITHOUT_TEXT);
+        step_add_entry(s, v, ENTRY_RESULT, (*n_added)++ == 0 ? requested_detail(s) : WITHOUT_TEXT);
     }
+}
+
+void get_schema_by_id(struct registry_step *s)
+{
+    const struct schema_id id = {s->in->id, s->in->guid};
+    const struct stored_schema *first =
+        id.number ? stored_schema_find(s->reg, id.number) : stored_schema_of_guid(s->reg, id.guid);
+    char text[GUID_TEXT_LEN + 1];
+    int n_passed = 0, n_added = 0;
+
+    s->out->last_id = s->last_ids.used;
+    if (!first)
+        step_refuse(s, SR_NO_SCHEMA, "Schema %s not found", schema_id_text(id, text));
+    for (const struct stored_schema *schema = first; schema && !s->out->has_more;
+         schema = id.number ? NULL : schema->next_of_guid)
+        if (stored_schema_is(schema, first->hash))
+            add_versions_of_schema(s, schema, &n_passed, &n_added);
 }
 
 /* ---- settings ---- */
@@ -270,8 +309,7 @@ struct subject_config step_config(const struct registry_step *s)
     return (struct subject_config){.level = own.level      ? own.level
                                             : global.level ? global.level
                                                            : COMPAT_BACKWARD,
-                                   .normalize = own.normalize ? own.normalize : global.normalize,
-                                   .has_rules = own.has_rules || global.has_rules};
+                                   .normalize = own.normalize ? own.normalize : global.normalize};
 }
 
 enum registry_mode step_mode(const struct registry_step *s)
@@ -287,6 +325,9 @@ enum registry_mode step_mode(const struct registry_step *s)
 
 void get_subject_config(struct registry_step *s)
 {
+    const struct further_settings further = step_settings(s);
+
+    s->out->settings = settings_text(s->arena, &further);
     s->out->level = (int8_t)step_config(s).level;
     s->out->normalize = (int8_t)step_config(s).normalize;
     if (s->in->subject.p && !s->in->with_defaults && !(s->subject && s->subject->config_charge.owner))

@@ -1,15 +1,20 @@
 /* The records of _schemas, in Confluent's format. Keys and values are JSON. Compaction compares keys as bytes, so their order is fixed:
  *
- *     {"keytype":"SCHEMA","subject":S,"version":N,"magic":1}   {"subject","version","id","schemaType","references","schema","deleted"}
+ *     {"keytype":"SCHEMA","subject":S,"version":N,"magic":1}   {"subject","version","id","schemaType","references","metadata",
+ *                                                               "ruleSet","schema","md5","deleted"}
  *     {"keytype":"DELETE_SUBJECT","subject":S,"magic":0}       {"subject","version"}: the versions up to that one are soft-deleted
  *     {"keytype":"CLEAR_SUBJECT","subject":S,"magic":0}        its soft-deleted versions are removed. weir only reads it
- *     {"keytype":"CONFIG","subject":S,"magic":0}               {"subject","compatibilityLevel","normalize"}
+ *     {"keytype":"CONFIG","subject":S,"magic":0}               {"subject","compatibilityLevel","normalize"}, and those of settings.c
  *     {"keytype":"MODE","subject":S,"magic":0}                 {"subject","mode"}
  *     {"keytype":"NOOP","subject":"weir","magic":0}            {"format":1,"lastId","lastDeletedId","lastInheritedId"}
  *
  * A null subject is the whole registry, and a null value deletes the key. The last kind is weir's own, and ends each of its batches. So
  * the topic is weir's exactly if that is its last record, and no compaction makes the registry forget that an id was used. Subjects of
- * other contexts have ids of their own, and are skipped. */
+ * other contexts have ids of their own, and are skipped.
+ *
+ * "md5" is the schema's GUID in base64. It is left out if the GUID follows from the other members, as it does unless an import has named
+ * another one. */
+#include "base/crypto/crypto.h"
 #include "base/text/text.h"
 #include "broker/services/registry/state/registry_internal.h"
 #include "proto/schema/Registry.h"
@@ -87,10 +92,16 @@ static void raise_to(int32_t *last, int32_t id)
 
 void record_version(struct registry_step *s, const registry_entry *e, const struct account *owner)
 {
+    struct schema_work w = schema_work_begin(&s->fx->arena, s->reg->seed);
     struct json j = begin_object(s);
 
     entry_write_place(&j, e);
     entry_write_schema(&j, e);
+    if (!uuid_eq(e->guid, entry_compute_guid(&w, e))) {
+        bytes_printf(j.out, ",\"md5\":\"");
+        base64_add(j.out, slice_of(e->guid.b, sizeof(e->guid.b)));
+        bytes_printf(j.out, "\"");
+    }
     json_bool(&j, "deleted", e->is_deleted);
     add_record(s, (struct record_key){"SCHEMA", e->subject, e->version}, &j, owner);
     raise_to(&s->last_ids.used, e->id);
@@ -126,13 +137,15 @@ void record_subject_deletion(struct registry_step *s, int32_t last_version)
 
 void record_config(struct registry_step *s, struct subject_config config)
 {
+    const struct further_settings further = settings_parse(&s->fx->arena, config.further);
     struct json j = begin_subject_value(s);
 
     if (config.level)
         json_str(&j, "compatibilityLevel", compatibility_name(config.level));
     if (config.normalize)
         json_bool(&j, "normalize", config.normalize == NORMALIZE_YES);
-    add_subject_record(s, "CONFIG", config.level || config.normalize ? &j : NULL);
+    settings_write_record(&j, &further);
+    add_subject_record(s, "CONFIG", config.level || config.normalize || config.further.len > 0 ? &j : NULL);
 }
 
 void record_mode(struct registry_step *s, enum registry_mode mode)
@@ -181,7 +194,7 @@ static int32_t number_or_zero(const struct doc *object, const char *name)
     return doc_int(doc_get(object, name), 0, INT32_MAX, &n) ? (int32_t)n : 0;
 }
 
-/* A rule may ask clients to encrypt a field, so it must reach them. */
+/* They are kept as they are spelled, so that clients also get the members that weir doesn't know. */
 static struct slice read_extras(struct replay *r)
 {
     static const char *const names[] = {"metadata", "ruleSet"};
@@ -196,6 +209,18 @@ static struct slice read_extras(struct replay *r)
     return copy;
 }
 
+static struct uuid read_guid(struct replay *r, const registry_entry *e)
+{
+    const struct slice text = doc_string(doc_get(r->value, "md5")),
+                       given = text.p ? base64_read(r->work.arena, text) : SLICE_NULL;
+    struct uuid guid;
+
+    if (given.len != sizeof(guid.b))
+        return entry_compute_guid(&r->work, e);
+    memcpy(guid.b, given.p, given.len);
+    return guid;
+}
+
 static bool replay_schema_value(struct replay *r, int32_t number)
 {
     const struct slice type_name = doc_string(doc_get(r->value, "schemaType"));
@@ -205,6 +230,9 @@ static bool replay_schema_value(struct replay *r, int32_t number)
                         .is_deleted = doc_is(doc_get(r->value, "deleted"), DOC_TRUE),
                         .text = doc_string(doc_get(r->value, "schema")),
                         .extras = read_extras(r)};
+    const struct contract contract =
+        contract_read(r->work.arena, doc_get(r->value, "metadata"), doc_get(r->value, "ruleSet"));
+    const struct contract_digest digest = contract_digest_of(r->reg, r->work.arena, &contract);
     enum schema_type type = SCHEMA_AVRO;
     struct references references;
     struct subject_version *v;
@@ -216,7 +244,8 @@ static bool replay_schema_value(struct replay *r, int32_t number)
         return false;
     e.type = (int8_t)type;
     e.references = references_text(&references, r->work.arena);
-    v = version_put(r->reg, &e, &references);
+    e.guid = read_guid(r, &e);
+    v = version_put(r->reg, &e, &references, &digest);
     if (!v || !slice_eq(r->raw_key, key_text(version_key(v), r->work.arena)))
         note_stray(r->reg, (struct stray_record){r->raw_key, e.subject, number, v ? 0 : e.id});
     if (v)
@@ -275,13 +304,18 @@ static bool replay_clearing(struct replay *r)
 static bool replay_config(struct replay *r)
 {
     struct subject *s = r->subject;
+    struct further_settings all = {0};
 
+    settings_apply(r->work.arena, &all, r->value);
+
+    const struct slice further = settings_text(r->work.arena, &all);
+
+    heap_free(r->reg->heap, s->config.further.p);
     s->config = (struct subject_config){
         .level = compatibility_by_name(doc_string(doc_get(r->value, "compatibilityLevel"))),
         .normalize = normalization_of(doc_get(r->value, "normalize")),
-        .has_rules = doc_is(doc_get(r->value, "defaultRuleSet"), DOC_OBJECT) ||
-                     doc_is(doc_get(r->value, "overrideRuleSet"), DOC_OBJECT)};
-    charge_set(r->reg, &s->config_charge, r->owner, r->value ? ITEM_BYTES + s->name.len : 0);
+        .further = further.len > 0 ? heap_copy(r->reg->heap, further) : SLICE_NULL};
+    charge_set(r->reg, &s->config_charge, r->owner, r->value ? ITEM_BYTES + s->name.len + further.len : 0);
     return true;
 }
 

@@ -9,7 +9,8 @@
  * Always: 1. an id never means two schemas, also after a permanent deletion and compaction
  *         2. a version that another one refers to stays until that one has gone
  *         3. nothing is written after another registry's record, until an operator takes the topic over (records.c)
- *         4. every response waits until what it shows has committed */
+ *         4. every response waits until what it shows has committed
+ *         5. no schema is registered whose GUID means another schema */
 #pragma once
 #include "broker/services/step/step.h"
 #include "config/topic_config.h"
@@ -21,6 +22,7 @@ enum {
     SUBJECT_VERSIONS_MAX = 10000,
     REFERENCES_MAX = 1000,           /* of one schema; also of one response, with the indirect ones */
     REFERENCES_TEXT_MAX = 128 << 10, /* the coordinator parses them on its loop */
+    SETTINGS_TEXT_MAX = 128 << 10,   /* the same */
     REGISTRY_RESPONSE_MAX = 8 << 20,
     VERSION_LATEST = -1
 };
@@ -30,20 +32,21 @@ enum {
 enum registry_op {
     REGISTRY_LIST, /* Prefix, WithDeleted, LatestOnly, WithText: the versions of all subjects, in order */
     REGISTRY_LIST_VERSIONS,  /* Subject, WithDeleted */
-    REGISTRY_LIST_REFERRERS, /* Subject, Version: one live version of each schema that refers to it */
+    REGISTRY_LIST_REFERRERS, /* Subject, Version, WithDeleted: one version of each schema that refers to it */
     REGISTRY_GET_VERSION,    /* Subject, Version, WithDeleted, WithImports */
-    REGISTRY_GET_ID, /* Id, WithDeleted, LatestOnly, WithText, WithImports: its versions. Only the first entry has the text */
+    REGISTRY_GET_ID, /* Id or Guid, WithDeleted, LatestOnly, WithText, WithImports: its versions. Only the first entry has the text */
     REGISTRY_GET_IMPORTS, /* References */
-    REGISTRY_LOOK_UP, /* Subject, WithDeleted, and a schema: Type, Text, NormalizedText, Normalize, References */
-    REGISTRY_CHECK,      /* Subject, Version, References: what a new schema has to be compatible with */
-    REGISTRY_REGISTER,   /* Subject, a schema, Fingerprint; for an import also Id and Version */
-    REGISTRY_DELETE,     /* Subject, Version, Permanent */
+    REGISTRY_LOOK_UP, /* Subject, WithDeleted, and a schema: Type, Text, NormalizedText, Normalize, References, Extras */
+    REGISTRY_CHECK,    /* Subject, Version, References, Extras: what a new schema has to be compatible with */
+    REGISTRY_REGISTER, /* Subject, a schema, Fingerprint, LatestOnly; for an import also Id, Version and Guid */
+    REGISTRY_DELETE,   /* Subject, Version, Permanent */
     REGISTRY_GET_CONFIG, /* Subject, WithDefaults */
-    REGISTRY_SET_CONFIG, /* Subject, Level, Normalize; neither: it is deleted, and the response has the old values */
-    REGISTRY_GET_MODE, /* Subject, WithDefaults */
-    REGISTRY_SET_MODE, /* Subject, Mode, Force; no mode: it is deleted, likewise */
+    REGISTRY_SET_CONFIG, /* Subject, Level, Normalize, Settings (a null removes one); none: it is deleted, and the response has the old values */
+    REGISTRY_GET_MODE,   /* Subject, WithDefaults */
+    REGISTRY_SET_MODE,   /* Subject, Mode, Force; no mode: it is deleted, likewise */
     REGISTRY_TAKE_OVER,
-    REGISTRY_LIST_IDS, /* Subject: the Ids of its live versions, if it has any */
+    REGISTRY_LIST_IDS, /* Subject: the Ids and Guids of its live versions, if it has any */
+    REGISTRY_FIND_BY_METADATA, /* Subject, Extras, WithDeleted, WithImports: the newest version that has these properties */
     REGISTRY_OPS
 };
 
@@ -115,6 +118,7 @@ void registry_appended(void *core, struct step_effects *fx, enum err err, struct
 void registry_refuse(struct step_request *r, enum err err);
 void registry_close(void *core, enum err err, struct step_effects *fx);
 int32_t registry_last_id(const struct registry *reg);
+bool registry_has_guid(const struct registry *reg, struct uuid guid);
 bool registry_owns_topic(const struct registry *reg);                /* its last record is weir's */
 void registry_set_records_expire(struct registry *reg, bool expire); /* if they do, it writes none */
 /* If the user of the next request is, only its deletions may write. */
@@ -128,13 +132,18 @@ enum compatibility compatibility_by_name(struct slice name); /* unset: there is 
 enum registry_mode registry_mode_by_name(struct slice name); /* the same */
 enum normalization normalization_of(const struct doc *d);
 bool subject_has_context(struct slice name);
-const char *subject_name_problem(struct slice name); /* NULL: it is valid */
+const char *subject_name_problem(struct slice name);         /* NULL: it is valid */
+bool request_has_settings(const struct RegistryRequest *in); /* if not, SET_CONFIG deletes them */
+const struct doc *settings_parse_object(struct arena *a,
+                                        struct slice text); /* NULL: it is empty, or no JSON */
+/* For a member of PUT /config besides the level and `normalize`. Returns the end of a sentence, or NULL if the member is valid. */
+const char *setting_problem(struct arena *a, const struct doc *member);
 
 /* The results lie in the arena of `w`. False: see schema_why(). Without references, the document is NULL and the text is empty. */
 bool references_read(struct schema_work *w, const struct doc *list, struct references *out);
 bool references_parse(struct schema_work *w, struct slice text, struct references *out);
 struct slice references_text(const struct references *all, struct arena *a);
 
-/* These write members of an object: subject, version and id; schemaType, references and schema. */
+/* These write members of an object: subject, version and id; schemaType, references, metadata, ruleSet and schema. */
 void entry_write_place(struct json *j, const struct RegistryResponse_Entry *e);
 void entry_write_schema(struct json *j, const struct RegistryResponse_Entry *e);

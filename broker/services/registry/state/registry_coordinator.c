@@ -35,7 +35,8 @@ static void *open_registry(struct coordinator *c, uint64_t seed)
 static bool denies_ids(const struct registry *reg, const struct RegistryRequest *in)
 {
     return in->operation == REGISTRY_LIST_IDS ||
-           (in->operation == REGISTRY_GET_ID && in->id > registry_last_id(reg));
+           (in->operation == REGISTRY_GET_ID &&
+            (in->id ? in->id > registry_last_id(reg) : !registry_has_guid(reg, in->guid)));
 }
 
 static bool may_have_successor(struct coordinator *c)

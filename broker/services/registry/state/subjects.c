@@ -55,17 +55,20 @@ struct stored_schema *stored_schema_find(const struct registry *reg, int32_t id)
     return map_get(&reg->by_id, slice_of(&id, sizeof(id)));
 }
 
-/* Each hash is the key for the next text. */
-struct content_hash entry_hash(const struct registry *reg, const registry_entry *e)
+struct stored_schema *stored_schema_of_guid(const struct registry *reg, struct uuid guid)
 {
-    const struct slice texts[] = {e->text, e->references, e->extras};
-    struct content_hash hash = {{reg->seed, (uint64_t)e->type}};
+    return map_get(&reg->by_guid, slice_of(&guid, sizeof(guid)));
+}
 
-    for (size_t i = 0; i < sizeof(texts) / sizeof(*texts); i++) {
-        const struct content_hash key = hash;
+/* The hash of the text is the key for that of the references. */
+struct content_hash entry_hash(const struct registry *reg, const registry_entry *e,
+                               const struct contract_digest *contract)
+{
+    struct content_hash hash = {.contract = contract->whole};
+    uint64_t key[2];
 
-        siphash_128(key.v, texts[i], hash.v);
-    }
+    siphash_128((uint64_t[]){reg->seed, (uint64_t)e->type}, e->text, key);
+    siphash_128(key, e->references, hash.text);
     return hash;
 }
 
@@ -76,7 +79,7 @@ bool stored_schema_is(const struct stored_schema *schema, struct content_hash ha
 
 size_t entry_bytes(const registry_entry *e)
 {
-    return ITEM_BYTES + e->subject.len + e->text.len + 3 * e->references.len + e->extras.len;
+    return ITEM_BYTES + e->subject.len + e->text.len + 3 * (e->references.len + e->extras.len);
 }
 
 static struct slice append_copy(uint8_t **at, struct slice text)
@@ -85,10 +88,35 @@ static struct slice append_copy(uint8_t **at, struct slice text)
     return slice_copy_to(*at - text.len, text);
 }
 
-static struct stored_schema *add_schema(struct registry *reg, const registry_entry *e,
-                                        struct content_hash hash, const struct references *references)
+/* Adds the schema to the list of its GUID, or removes it. The map's key lies in the list's first schema. */
+static void toggle_in_guids(struct registry *reg, struct stored_schema *schema)
 {
-    size_t size = sizeof(struct stored_schema) + e->text.len + e->references.len + e->extras.len;
+    if (uuid_is_zero(schema->guid))
+        return;
+
+    struct stored_schema *first = map_remove(&reg->by_guid, slice_of(&schema->guid, sizeof(schema->guid))),
+                         **at = &first;
+
+    while (*at && (*at)->id < schema->id)
+        at = &(*at)->next_of_guid;
+    if (*at == schema) {
+        *at = schema->next_of_guid;
+    } else {
+        schema->next_of_guid = *at;
+        *at = schema;
+    }
+    if (first)
+        map_put(&reg->by_guid, slice_of(&first->guid, sizeof(first->guid)), first);
+}
+
+static struct stored_schema *add_schema(struct registry *reg, const registry_entry *e,
+                                        struct content_hash hash, const struct references *references,
+                                        const struct contract_digest *contract)
+{
+    const struct slice properties =
+        slice_of(contract->properties, (size_t)contract->n_properties * sizeof(*contract->properties));
+    size_t size =
+        sizeof(struct stored_schema) + properties.len + e->text.len + e->references.len + e->extras.len;
 
     for (int i = 0; i < references->n; i++)
         size += sizeof(struct reference) + references->v[i].subject.len;
@@ -96,8 +124,13 @@ static struct stored_schema *add_schema(struct registry *reg, const registry_ent
     struct stored_schema *schema = heap_alloc(reg->heap, size);
     uint8_t *at = (uint8_t *)&schema->references[references->n];
 
-    *schema =
-        (struct stored_schema){.id = e->id, .type = e->type, .hash = hash, .n_references = references->n};
+    *schema = (struct stored_schema){.id = e->id,
+                                     .type = e->type,
+                                     .contract = *contract,
+                                     .guid = e->guid,
+                                     .hash = hash,
+                                     .n_references = references->n};
+    schema->contract.properties = (struct property_digest *)append_copy(&at, properties).p;
     schema->summary = schema_summarize(e->type, references, reg->seed);
     schema->text = append_copy(&at, e->text);
     schema->references_text = append_copy(&at, e->references);
@@ -111,6 +144,7 @@ static struct stored_schema *add_schema(struct registry *reg, const registry_ent
         list_add(&reg->referring, &schema->referring);
     map_put(&reg->by_id, slice_of(&schema->id, sizeof(schema->id)), schema);
     map_put(&reg->by_hash, slice_of(&schema->hash, sizeof(hash)), schema);
+    toggle_in_guids(reg, schema);
     return schema;
 }
 
@@ -123,6 +157,7 @@ static void drop_schema_if_unused(struct registry *reg, struct stored_schema *sc
     if (map_get(&reg->by_hash, hash) == schema) /* an import may give one schema several ids */
         map_remove(&reg->by_hash, hash);
     map_remove(&reg->by_id, slice_of(&schema->id, sizeof(schema->id)));
+    toggle_in_guids(reg, schema);
     list_remove(&schema->referring);
     heap_free(reg->heap, schema);
 }
@@ -169,13 +204,15 @@ registry_entry entry_of_version(const struct subject_version *v)
                             .type = (int8_t)v->schema->type,
                             .text = v->schema->text,
                             .references = v->schema->references_text,
-                            .extras = v->schema->extras};
+                            .extras = v->schema->extras,
+                            .guid = v->schema->guid};
 }
 
 struct subject_version *version_put(struct registry *reg, const registry_entry *e,
-                                    const struct references *references)
+                                    const struct references *references,
+                                    const struct contract_digest *contract)
 {
-    const struct content_hash hash = entry_hash(reg, e);
+    const struct content_hash hash = entry_hash(reg, e, contract);
     struct subject *s = subject_open(reg, e->subject);
     struct subject_version *v = version_find(s, e->version, true);
 
@@ -192,7 +229,8 @@ struct subject_version *version_put(struct registry *reg, const registry_entry *
         v = heap_alloc(reg->heap, sizeof(*v));
         *v = (struct subject_version){.subject = s,
                                       .number = e->version,
-                                      .schema = schema ? schema : add_schema(reg, e, hash, references)};
+                                      .schema =
+                                          schema ? schema : add_schema(reg, e, hash, references, contract)};
         list_add(&v->schema->versions, &v->of_schema);
         *vector_insert(reg->heap, &s->versions, count_versions_below(s, v->number)) = v;
     }
@@ -224,6 +262,7 @@ struct registry *registry_new(struct heap *heap, uint64_t seed, struct accounts 
     free_list_init(&reg->free_list, heap);
     map_init(&reg->by_id, heap, seed);
     map_init(&reg->by_hash, heap, seed);
+    map_init(&reg->by_guid, heap, seed);
     map_init(&reg->strays, heap, seed);
     list_init(&reg->referring);
     arena_init(&reg->scratch, heap, SIZE_MAX);
@@ -233,6 +272,11 @@ struct registry *registry_new(struct heap *heap, uint64_t seed, struct accounts 
 int32_t registry_last_id(const struct registry *reg)
 {
     return reg->last_ids.used;
+}
+
+bool registry_has_guid(const struct registry *reg, struct uuid guid)
+{
+    return stored_schema_of_guid(reg, guid);
 }
 
 bool registry_owns_topic(const struct registry *reg)
@@ -255,6 +299,7 @@ static void empty_subject(struct registry *reg, struct subject *s)
     while (s->versions.n > 0)
         version_remove(reg, s->versions.v[s->versions.n - 1]);
     vector_drop(reg->heap, &s->versions);
+    heap_free(reg->heap, s->config.further.p);
     charge_set(reg, &s->config_charge, SLICE_NULL, 0);
     charge_set(reg, &s->mode_charge, SLICE_NULL, 0);
 }
@@ -267,7 +312,8 @@ void registry_close(void *core, enum err err, struct step_effects *fx)
     empty_subject(reg, &reg->global);
     for (struct subject *s; (s = (struct subject *)pmap_next(&it));)
         empty_subject(reg, s);
-    ASSERT(reg->by_id.count == 0 && reg->by_hash.count == 0 && list_empty(&reg->referring));
+    ASSERT(reg->by_id.count == 0 && reg->by_hash.count == 0 && reg->by_guid.count == 0 &&
+           list_empty(&reg->referring));
     pmap_drop(&reg->subjects, &reg->free_list);
     free_list_drain(&reg->free_list);
     map_each (struct stray_record, stray, &reg->strays)
@@ -275,6 +321,7 @@ void registry_close(void *core, enum err err, struct step_effects *fx)
     map_drop(&reg->strays);
     map_drop(&reg->by_id);
     map_drop(&reg->by_hash);
+    map_drop(&reg->by_guid);
     arena_drop(&reg->scratch);
     heap_free(reg->heap, reg);
 }

@@ -66,6 +66,11 @@ const char *subject_name_problem(struct slice name)
     return utf8_ok(name) ? NULL : "A subject's name must be valid UTF-8";
 }
 
+bool request_has_settings(const struct RegistryRequest *in)
+{
+    return in->level || in->normalize || in->settings.len > 0;
+}
+
 /* ---- references ---- */
 
 bool references_read(struct schema_work *w, const struct doc *list, struct references *out)

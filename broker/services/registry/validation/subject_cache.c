@@ -15,6 +15,7 @@ enum {
 /* It never changes, because the pool may be reading it. */
 struct id_list {
     int refs;
+    struct uuid *guids; /* they follow `v`. NULL: the registry's leader runs weir 0.3.0, which has none */
     int32_t n, v[];
 };
 
@@ -54,22 +55,30 @@ static void id_list_unref(struct heap *heap, struct id_list *list)
         heap_free(heap, list);
 }
 
-static void replace_ids(struct cached_subject *s, const int32_t *v, int32_t n)
+static void replace_ids(struct cached_subject *s, const struct RegistryResponse *out)
 {
+    const size_t n = (size_t)out->ids.n;
+    struct id_list *list =
+        n > 0 ? heap_alloc(s->cache->heap, sizeof(*list) + n * (sizeof(*list->v) + sizeof(*list->guids)))
+              : NULL;
+
     id_list_unref(s->cache->heap, s->list);
-    s->list = n > 0 ? heap_alloc(s->cache->heap, sizeof(*s->list) + (size_t)n * sizeof(*v)) : NULL;
-    if (!s->list)
+    if (!(s->list = list))
         return;
-    *s->list = (struct id_list){.refs = 1, .n = n};
-    memcpy(s->list->v, v, (size_t)n * sizeof(*v));
-    qsort(s->list->v, (size_t)n, sizeof(*v), compare_int32s);
+    *list = (struct id_list){.refs = 1, .n = out->ids.n};
+    memcpy(list->v, out->ids.v, n * sizeof(*list->v));
+    qsort(list->v, n, sizeof(*list->v), compare_int32s);
+    if (out->guids.n != out->ids.n)
+        return;
+    list->guids = memcpy(list->v + n, out->guids.v, n * sizeof(*list->guids));
+    qsort(list->guids, n, sizeof(*list->guids), compare_uuids);
 }
 
 static void update_size(struct cached_subject *s)
 {
     fair_cache_resize(&s->cache->shares, &s->entry,
                       sizeof(*s) + 2 * sizeof(struct map_row) + s->call.in.subject.len +
-                          (s->list ? (size_t)s->list->n * sizeof(int32_t) : 0));
+                          (s->list ? (size_t)s->list->n * (sizeof(int32_t) + sizeof(struct uuid)) : 0));
 }
 
 static void free_if_unwanted(struct cached_subject *s)
@@ -103,11 +112,13 @@ static void take_cached_ids(struct subject_use *use)
     id_list_unref(use->subject->cache->heap, use->list);
     use->list = use->subject->list;
     use->ids.n = 0;
+    use->ids.guids = NULL;
     if (!use->list)
         return;
     use->list->refs++;
     use->ids.v = use->list->v;
     use->ids.n = use->list->n;
+    use->ids.guids = use->list->guids;
 }
 
 static void end_waits(struct list *uses, const char *problem)
@@ -166,7 +177,7 @@ static void on_call_done(struct registry_call *call)
     const char *problem = call->out.status ? arena_str(&s->arena, call->out.message) : NULL;
 
     if (!problem)
-        replace_ids(s, call->out.ids.v, call->out.ids.n);
+        replace_ids(s, &call->out);
     update_size(s);
     s->trusted_until = (problem ? loop_now(s->cache->net->loop) : s->asked_at) + SUBJECT_TRUST_MS * NS_PER_MS;
     s->state = NOT_ASKING;
@@ -237,6 +248,13 @@ void subject_refresh(struct subject_use *use, struct msg *call)
     use->refreshed = call;
     list_add(&use->subject->awaiting_next_call, &use->link);
     plan_next_call(use->subject);
+}
+
+const char *subject_use_problem(const struct subject_use *use, struct schema_id id)
+{
+    if (!use->problem && !id.number && use->ids.n > 0 && !use->ids.guids)
+        return "The leader of " REGISTRY_TOPIC " runs an older weir, which knows no GUIDs";
+    return use->problem;
 }
 
 void subject_use_end(struct subject_use *use)

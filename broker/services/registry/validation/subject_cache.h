@@ -30,7 +30,9 @@ struct subject_use {
 struct subject_use *subject_use_begin(struct subject_cache *c, struct slice topic, enum record_field field,
                                       uint64_t user, struct arena *a);
 void subject_refresh(struct subject_use *use, struct msg *call); /* returns `call` within about two seconds */
-void subject_use_end(struct subject_use *use);                   /* not during a refresh */
+/* After a refresh: why the subject may have the id, although `ids` lacks it. NULL: the registry has said that it doesn't. */
+const char *subject_use_problem(const struct subject_use *use, struct schema_id id);
+void subject_use_end(struct subject_use *use); /* not during a refresh */
 
 /* A log takes any batch as the first of a new producer. So if that batch was postponed for want of a registry, the later ones must not
  * overtake it. Call this for each batch, in order. False: postpone this one too. */

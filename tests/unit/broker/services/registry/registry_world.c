@@ -4,6 +4,12 @@
 #include "broker/services/step/owner.h"
 
 static const char *const SUBJECTS[] = {"a", "b", "c", NULL};
+static const char *const EXTRAS[] = {"'metadata':{'properties':{'g':'1'}}",
+                                     "'ruleSet':{'domainRules':[{'name':'r','type':'T'}]}",
+                                     "'metadata':{},'ruleSet':{}"};
+static const char *const SETTINGS[] = {"{'compatibilityGroup':'g'}",
+                                       "{'overrideMetadata':{'properties':{'g':'2'}}}",
+                                       "{'compatibility':null,'overrideMetadata':null}"};
 
 static struct slice slice_or_null(const char *text)
 {
@@ -67,7 +73,8 @@ enum err registry_world_append(struct registry_world *w, struct logged_record r)
 
 int registry_world_step(struct registry_world *w, struct RegistryRequest in)
 {
-    struct slice *const never_null[] = {&in.prefix, &in.text, &in.normalized_text, &in.references};
+    struct slice *const never_null[] = {&in.prefix,     &in.text,   &in.normalized_text,
+                                        &in.references, &in.extras, &in.settings};
     struct step_request r = {.in = &in, .out = &w->out, .arena = &w->arena};
 
     for (size_t i = 0; i < sizeof(never_null) / sizeof(*never_null); i++)
@@ -111,8 +118,10 @@ static const char *list_versions(struct registry_world *w, bool with_text)
 
             bytes_printf(&text, e->is_deleted ? "(%s:%d=%d) " : "%s:%d=%d ", arena_str(&w->arena, e->subject),
                          e->version, e->id);
-            if (with_text)
+            if (with_text) {
                 entry_write_schema(&j, e);
+                bytes_printf(&text, "%02x%02x", e->guid.b[0], e->guid.b[1]);
+            }
         }
         in.subject = w->out.next_subject;
         in.skip = w->out.next_skip;
@@ -134,7 +143,8 @@ static const char *describe_state(struct registry_world *w)
 
     for (size_t i = 0; i < sizeof(SUBJECTS) / sizeof(*SUBJECTS); i++) {
         REQUEST(w, GET_CONFIG, .subject = slice_or_null(SUBJECTS[i]));
-        text = arena_printf(&w->arena, "%s %d %d %d", text, w->out.status, w->out.level, w->out.normalize);
+        text = arena_printf(&w->arena, "%s %d %d %d %s", text, w->out.status, w->out.level, w->out.normalize,
+                            arena_str(&w->arena, w->out.settings));
         REQUEST(w, GET_MODE, .subject = slice_or_null(SUBJECTS[i]));
         text = arena_printf(&w->arena, "%s %d %d", text, w->out.status, w->out.mode);
     }
@@ -188,6 +198,10 @@ struct RegistryRequest registry_world_any_request(struct registry_world *w, uint
     in.normalize = (int8_t)choose(&choices, 3);
     for (size_t i = 0; i < sizeof(flags) / sizeof(*flags); i++)
         *flags[i] = choose(&choices, 2);
+    if (choose(&choices, 3) == 0)
+        in.extras = registry_world_json(w, EXTRAS[choose(&choices, 3)]);
+    if (choose(&choices, 3) == 0)
+        in.settings = registry_world_json(w, SETTINGS[choose(&choices, 3)]);
     if (referred < 6)
         in.references =
             registry_world_json(w, arena_printf(&w->arena, "[{'name':'n','subject':'%s','version':%d}]",

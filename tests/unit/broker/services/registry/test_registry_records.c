@@ -172,7 +172,7 @@ TEST(registry_records, an_ambiguous_id_stops_the_take_over)
     registry_world_drop(&w);
 }
 
-/* Inherited rules reach clients, also after a soft deletion. No new version or setting drops them silently. */
+/* Inherited rules reach clients, also after a soft deletion. What a new version can't inherit, it doesn't drop silently. */
 TEST(registry_records, rules_are_kept)
 {
     struct registry_world w = {0};
@@ -180,14 +180,142 @@ TEST(registry_records, rules_are_kept)
     registry_world_init(&w);
     CHECK_OK(append(&w, VERSION("b", 1, 7, RULES "," LIVE("x"))));
     CHECK_OK(append(&w, OF_A("CONFIG"), "{'defaultRuleSet':{'domainRules':[{'type':'ENCRYPT'}]}}"));
+    CHECK_OK(append(&w, VERSION("c", 1, 8, "'ruleSet':{'futureRules':[]}," LIVE("x"))));
+    CHECK_OK(append(&w, VERSION("d", 1, 9, "'metadata':{'properties':{'__enc__':'true'}}," LIVE("x"))));
     CHECK_EQ(REQUEST(&w, TAKE_OVER), 0);
-    CHECK_EQ(REGISTER(&w, "b", "y"), SR_NOT_PERMITTED);
-    CHECK_EQ(REGISTER(&w, "a", "y"), SR_NOT_PERMITTED);
-    CHECK_EQ(REQUEST(&w, SET_CONFIG, .subject = SLICE("a"), .level = COMPAT_NONE), SR_NOT_PERMITTED);
+    CHECK_EQ(REGISTER(&w, "b", "x"), 0);
+    CHECK_EQ(REGISTER(&w, "b", "y"), SR_INVALID_SCHEMA); /* the rule has no name */
+    CHECK_EQ(REQUEST(&w, SET_CONFIG, .subject = SLICE("a"), .level = COMPAT_NONE), 0);
+    CHECK_EQ(REGISTER(&w, "a", "y"), SR_INVALID_SCHEMA);
+    CHECK_EQ(REGISTER(&w, "c", "y"), SR_INVALID_SCHEMA);
+    CHECK_EQ(REGISTER(&w, "d", "y"), SR_INVALID_SCHEMA);
     CHECK_EQ(DELETE(&w, "b", .version = 1), 0);
     registry_world_compact(&w, w.log.n);
     CHECK_EQ(REQUEST(&w, GET_ID, .id = 7, .with_text = true, .with_deleted = true), 0);
     CHECK(slice_eq(w.out.entries.v[0].extras, registry_world_json(&w, RULES)));
+    registry_world_drop(&w);
+}
+
+#define JSON(text) registry_world_json(&w, text)
+
+/* These bytes are Confluent's, but for the guard: weir 0.3.0 refuses to register or to change settings where it finds a rule set. */
+TEST(registry_records, contracts_have_confluents_format)
+{
+    struct registry_world w = {0};
+
+    registry_world_init(&w);
+    CHECK_EQ(REQUEST(&w, SET_CONFIG, .subject = SLICE("a"),
+                     .settings = JSON("{'defaultMetadata':{'sensitive':['p']}}")),
+             0);
+    expect(&w, OF_A("CONFIG"),
+           "{'subject':'a','defaultMetadata':{'sensitive':['p']},'overrideRuleSet':{'needsWeir':'0.4.0'}}");
+    expect(&w, OWN(0, 0));
+    CHECK_EQ(REGISTER(&w, "a", "x", .extras = JSON("'ruleSet':{'domainRules':[{'name':'r','type':'T'}]}")),
+             0);
+    expect(&w,
+           VERSION("a", 1, 1,
+                   "'metadata':{'sensitive':['p']},'ruleSet':{'domainRules':[{'name':'r','kind':'TRANSFORM',"
+                   "'mode':'WRITEREAD','type':'T','disabled':false}]}," LIVE("x")));
+    expect(&w, OWN(1, 0));
+    CHECK_EQ(REQUEST(&w, SET_MODE, .subject = SLICE("a"), .mode = MODE_IMPORT, .force = true), 0);
+    w.log.n = 0;
+    CHECK_EQ(REGISTER(&w, "a", "y", .id = 5, .guid = {{1}}), 0);
+    expect(&w, VERSION("a", 2, 5, "'schema':'y','md5':'AQAAAAAAAAAAAAAAAAAAAA==','deleted':false"));
+    registry_world_drop(&w);
+}
+
+/* weir 0.3.0 compares the text of the rules, and would take another spelling for another schema with the same id. */
+TEST(registry_records, an_id_keeps_the_spelling_of_its_rules)
+{
+    struct registry_world w = {0};
+
+    registry_world_init(&w);
+    CHECK_OK(append(&w, VERSION("a", 1, 7, "'metadata':{'sensitive':['q','p']}," LIVE("x"))));
+    CHECK_EQ(REQUEST(&w, TAKE_OVER), 0);
+    w.log.n = 0;
+    CHECK_EQ(REGISTER(&w, "b", "x", .extras = JSON("'metadata':{'sensitive':['p','q']}")), 0);
+    expect(&w, VERSION("b", 1, 7, "'metadata':{'sensitive':['q','p']}," LIVE("x")));
+    registry_world_drop(&w);
+}
+
+/* confluent:version has the version's number, once a request has asked for it. A repeated request adds no version. */
+TEST(registry_records, versions_are_numbered_on_request)
+{
+    struct registry_world w = {0};
+
+    registry_world_init(&w);
+    CHECK_EQ(REGISTER(&w, "a", "x"), 0);
+    for (int i = 0; i < 2; i++)
+        CHECK_EQ(REGISTER(&w, "a", "y", .version = 2, .extras = JSON("'metadata':{'properties':{'p':'1'}}")),
+                 0);
+    for (int i = 0; i < 2; i++)
+        CHECK_EQ(REGISTER(&w, "a", "z"), 0);
+    for (int i = 0; i < 2; i++)
+        CHECK_EQ(REGISTER(&w, "a", "y", .latest_only = true), 0);
+    CHECK(slice_eq(w.out.entries.v[0].extras,
+                   JSON("'metadata':{'properties':{'confluent:version':'4','p':'1'}}")));
+    CHECK_STR(registry_world_versions(&w), "a:1=1 a:2=2 a:3=3 a:4=4 ");
+    CHECK_EQ(REQUEST(&w, LOOK_UP, .subject = SLICE("a"), .text = SLICE("y"),
+                     .extras = JSON("'metadata':{'properties':{'confluent:version':'2','p':'1'}}")),
+             0);
+    CHECK_EQ(w.out.entries.v[0].version, 2);
+    registry_world_drop(&w);
+}
+
+/* Confluent's client for Java has computed these, for the schema "int" with these further members. */
+static const struct {
+    const char *guid, *members;
+} GUIDS[] = {
+    {"ef524ea1-b91e-7317-3d93-8ade36c1db32", ""},
+    {"1d1d1f70-2ee5-5e03-8ce5-4f3b6703c50f", ",'metadata':{}"},
+    {"c13ff6ca-ddd0-23d3-47d1-a46c7334d0c6", ",'ruleSet':{'enableAt':'CLIENT'}"},
+    {"e6206f8b-adfc-6965-e217-57f1e2e367c7", ",'references':[{'name':'n','subject':'s','version':1}]"},
+    {"2e8e2cf8-d140-b26d-5d03-46fc257398b0", ",'metadata':{'sensitive':['z','b'],'properties':{'\\uff5e':'1',"
+                                             "'\\ud83d\\ude00':'2','b':''},'tags':{'y':['Q','P'],'x':[]}}"},
+    {"8a4d8934-dc66-25be-8601-7c86f533bf0f",
+     ",'ruleSet':{'encodingRules':[{'name':'e','type':'E','disabled':true}],'domainRules':[{'nam"
+     "e':'z','doc':'d','kind':'CONDITION','type':'CEL','tags':['Q','P'],'params':{'b':'1','a':'2"
+     "'},'expr':'x','onSuccess':'NONE','onFailure':'DLQ,ERROR'},{'name':'a','type':'T'}],'migrat"
+     "ionRules':[{'name':'m','mode':'UPGRADE','type':'J'}]}"},
+};
+
+/* A record's GUID is the one that Confluent's registry has given to the serializers, which have put it into their records' headers. */
+TEST_EACH(registry_records, guids_are_confluents, GUIDS)
+{
+    struct registry_world w = {0};
+    char text[GUID_TEXT_LEN + 1];
+
+    registry_world_init(&w);
+    CHECK_OK(
+        append(&w, KEY("a", 1, 1), arena_printf(&w.arena, "{'id':1,'schema':'\\'int\\''%s}", row->members)));
+    CHECK_EQ(REQUEST(&w, GET_ID, .id = 1), 0);
+    guid_text(w.out.entries.v[0].guid, text);
+    CHECK_STR(text, row->guid);
+    registry_world_drop(&w);
+}
+
+/* A GUID means one schema. It finds that schema as long as any of the schema's ids is left. */
+TEST(registry_records, a_guid_means_one_schema)
+{
+    struct registry_world w = {0};
+
+    registry_world_init(&w);
+    CHECK_EQ(REGISTER(&w, "a", "x", .extras = JSON("'metadata':{'properties':{'ab':'c'}}")), 0);
+    CHECK_EQ(REGISTER(&w, "b", "x", .extras = JSON("'metadata':{'properties':{'a':'bc'}}")),
+             SR_NOT_PERMITTED);
+    CHECK_EQ(REQUEST(&w, SET_MODE, .mode = MODE_IMPORT, .force = true), 0);
+    CHECK_EQ(REGISTER(&w, "b", "x", .id = 9, .extras = JSON("'metadata':{'properties':{'ab':'c'}}")), 0);
+
+    const struct uuid guid = w.out.entries.v[0].guid;
+
+    CHECK_EQ(REQUEST(&w, GET_ID, .guid = guid), 0);
+    CHECK(w.out.entries.n == 2 && w.out.entries.v[0].id == 1);
+    for (const char *const *name = (const char *[]){"a", "b", NULL}; *name; name++) {
+        CHECK_EQ(REQUEST(&w, GET_ID, .guid = guid), 0);
+        CHECK_EQ(DELETE(&w, *name), 0);
+        CHECK_EQ(DELETE(&w, *name, .permanent = true), 0);
+    }
+    CHECK_EQ(REQUEST(&w, GET_ID, .guid = guid), SR_NO_SCHEMA);
     registry_world_drop(&w);
 }
 

@@ -305,7 +305,8 @@ void request_finish_encoded(struct net_request *q, enum err err)
     request_charge_to_conn(q);
     request_enter_phase(r, TIME_RESPONSE_QUEUE);
     r->conn->unsent += q->response_bytes;
-    if (r->throttle_ms > 0)
+    /* The controller refuses a payer's changes beyond its quota, so a pause would only hide that refusal from the service's next try. */
+    if (r->throttle_ms > 0 && !(r->payer.p && r->handler->traits & FORWARDED))
         q->paused_ms = conn_throttle(r->conn, r->throttle_ms);
     conn_flush(r->conn);
 }

@@ -36,7 +36,7 @@ static bool find_replicas(struct sql_cluster *c, struct heap *heap, const char *
 bool sql_cluster_create_own_topic(struct sql_cluster *c, struct arena *a, const char *name, const char *like,
                                   const struct properties *settings, struct sql_error *e)
 {
-    struct sql_topic topic = {name, 1, -1};
+    struct sql_topic topic = {name, 1, -1, .is_shared = !like};
     int32_t partitions;
 
     if (!sql_cluster_count_partitions(c, name, &partitions, e))

@@ -47,6 +47,7 @@ bool sql_cluster_await_quota(struct sql_cluster *c, struct sql_error *e);
 struct sql_topic {
     const char *name;
     int32_t partitions, replicas;
+    bool is_shared; /* for its creation: all callers use it, so the server pays for it */
 };
 struct sql_topics {
     VECTOR(struct sql_topic);
@@ -69,7 +70,8 @@ bool sql_cluster_find_topic_id(struct sql_cluster *c, const char *topic, enum sq
 /* Succeeds if the topic exists already. replicas -1: the cluster's default. */
 bool sql_cluster_create_topic(struct sql_cluster *c, const struct sql_topic *topic,
                               const struct properties *settings, struct sql_error *e);
-/* Creates a topic with one partition, and as many replicas as the topic `like`. NULL: as any topic has, up to three. */
+/* Creates a topic with one partition, and as many replicas as the topic `like`. NULL: it is shared, and has as
+ * many as any topic has, up to three. */
 bool sql_cluster_create_own_topic(struct sql_cluster *c, struct arena *a, const char *name, const char *like,
                                   const struct properties *settings, struct sql_error *e);
 

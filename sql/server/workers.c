@@ -71,7 +71,7 @@ struct job {
     char host[IP_TEXT_MAX];
     VECTOR(const char *) read_topics;
     struct sql_error reason; /* for which the worker has interrupted itself */
-    int64_t first_statement_ms, began_computing_ms;
+    int64_t first_step_ms, began_computing_ms;
     struct bytes *body_to;   /* the loop appends to it while the worker waits for the body */
     const char *id_to_close; /* the loop clears it if there is such a job */
 };
@@ -457,24 +457,33 @@ void sql_job_flush(struct sql_job *job)
             sql_cluster_set_interrupted(job->cluster, true);
 }
 
+/* Call it before each step of a request: a statement, or a wait for its body. The time counts from the first step, so that one never is late. */
+static bool is_past_short_time(struct job *j)
+{
+    const int64_t now_ms = sql_cluster_monotonic_ms(j->public.cluster);
+
+    j->first_step_ms = j->first_step_ms ?: now_ms;
+    return now_ms - j->first_step_ms >= SQL_SHORT_MS;
+}
+
 bool sql_job_allow_statement(struct sql_job *job, const struct sql_statement *s, struct sql_error *e)
 {
     struct job *j = container_of(job, struct job, public);
     const bool is_endless =
         s->kind == SQL_STATEMENT_PRINT || (s->kind == SQL_STATEMENT_QUERY && s->query->emit != SQL_EMIT_NONE);
-    const int64_t now_ms = sql_cluster_monotonic_ms(job->cluster);
 
     j->read_topics.n = 0;
-    j->first_statement_ms = j->first_statement_ms ?: now_ms;
     if (is_endless)
         return become_endless(j, e);
-    return now_ms - j->first_statement_ms < SQL_SHORT_MS || become_long(j, e);
+    return !is_past_short_time(j) || become_long(j, e);
 }
 
 bool sql_job_take_body(struct sql_job *job, struct bytes *to)
 {
     struct job *j = container_of(job, struct job, public);
 
+    if (is_past_short_time(j) && !become_long(j, &j->reason))
+        sql_cluster_set_interrupted(job->cluster, true);
     j->body_to = to;
     call_loop(j->worker, on_body_wanted);
     return !j->has_whole_body;

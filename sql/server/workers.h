@@ -6,8 +6,9 @@
  *
  * Memory: a job has one piece of its response. While the client doesn't read, the handler waits.
  * Always: 1. users take turns (net/http/queue.h), and a short request waits only for other short ones. A request is long from the moment
- *            at which it scans a topic, has SQL_SHORT_BYTES to send, has computed for SQL_SHORT_MS, or begins a further statement after
- *            that time. It then gives its turn back, and waits for one in a second queue. An endless query has a place of a third kind
+ *            at which it scans a topic, has SQL_SHORT_BYTES to send, has computed for SQL_SHORT_MS, or after that time begins a further
+ *            statement or waits for its body. It then gives its turn back, and waits for one in a second queue. An endless request has a
+ *            place of a third kind
  *         2. a query is interrupted when its client leaves or hasn't read for a minute, or its caller may no longer read a topic
  *         3. a request that isn't endless is interrupted after `request_seconds`
  *         4. the caller pays for what its job has the brokers do (sql_cluster_work_for()) */

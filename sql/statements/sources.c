@@ -129,7 +129,7 @@ static bool create_topic(struct sql_run *r, const struct sql_source *source, con
             .name = "retention.ms", .value = arena_printf(r->arena, "%lld", (long long)retention_ms)};
 
     const struct sql_topic topic = {source->topic, source->partitions ? source->partitions : model.partitions,
-                                    source->replicas ? source->replicas : model.replicas};
+                                    .replicas = source->replicas ? source->replicas : model.replicas};
 
     return sql_cluster_create_topic(r->cluster, &topic, &settings, r->e);
 }

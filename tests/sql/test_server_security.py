@@ -159,23 +159,22 @@ def test_metrics_name_no_query_whose_results_the_caller_may_not_see(s, table):
 
 def test_a_caller_pays_for_what_the_server_does(s):
     """Topics and schemas count in its account. Records count against its quota, also those of a persistent query, and delay nobody else."""
-    def account(user):
-        return next(row for row in json.loads(s.admin("accounts --json").stdout) if row["user"] == user)
-
     s.admin("configs --alter --user dave --add-config SCRAM-SHA-512=[password=x]")
     s.admin("configs --alter --user dave --add-config producer_byte_rate=5000")
     s.admin("acls --add --allow-principal User:dave --topic dave --resource-pattern-type prefixed")
-    dave, before = s.caller("dave:x"), account("sql")
+    dave = s.caller("dave:x")
     until("dave has his rights", lambda: dave.ksql(
         "CREATE STREAM dave (n INT) WITH (kafka_topic='dave', partitions=1, value_format='AVRO');"), ignore=AssertionError)
-    dave.ksql("INSERT INTO dave VALUES (1);")
-    [created] = dave.ksql("CREATE STREAM dave2 WITH (kafka_topic='dave2') AS SELECT LPAD('x', 900000, 'x') AS text FROM dave;")
+    [created] = dave.ksql("INSERT INTO dave VALUES (1);"
+                          "CREATE STREAM dave2 WITH (kafka_topic='dave2') AS SELECT LPAD('x', 900000, 'x') AS text FROM dave;")
     name = created["commandStatus"]["queryId"]
     until("the query has written its result, and waits", lambda: "producer_byte_rate" in str(dave.query_state(name)["queryErrors"]))
     assert dave.query_state(name)["recordsWritten"] == 1
     for sql in ("INSERT INTO dave VALUES (2);", "CREATE TYPE dave AS INT;"):
         assert "producer_byte_rate" in dave.call("/ksql", {"ksql": sql}).json["message"]
-    assert account("dave")["schemaBytes"] > 0 and account("dave")["metadataBytes"] > 0 and account("sql")["schemaBytes"] == before["schemaBytes"]
+    assert "producer_byte_rate" in dave.call("/inserts-stream", '{"target": "dave"}\n{"n": 2}\n').text
+    accounts = {row["user"]: row for row in json.loads(s.admin("accounts --json").stdout)}
+    assert accounts["dave"]["schemaBytes"] and accounts["dave"]["metadataBytes"] and not accounts["sql"]["schemaBytes"]
     s.bob.ksql("CREATE STREAM bob_paid (n INT) WITH (kafka_topic='bob_paid', partitions=1, value_format='JSON'); INSERT INTO bob_paid VALUES (1);")
     dave.ksql(f"TERMINATE {name};")
 
@@ -188,7 +187,7 @@ def test_a_callers_quotas_slow_its_scans_and_its_new_topics(s):
     s.admin("acls --add --allow-principal User:erin --topic erin --resource-pattern-type prefixed")
     erin, create = s.caller("erin:x"), "CREATE STREAM {0} (text STRING) WITH (kafka_topic='{0}', partitions=30, value_format='JSON');"
     until("erin has her rights", lambda: erin.ksql(create.format("erin")), ignore=AssertionError)
-    erin.ksql("INSERT INTO erin VALUES (LPAD('x', 100000, 'x'));" * 30)
+    erin.ksql("INSERT INTO erin VALUES " + ", ".join(["(LPAD('x', 100000, 'x'))"] * 30) + ";")
     began = time.monotonic()
     assert erin.rows("SELECT SUM(LEN(text)) FROM erin;") == [[3_000_000]] and time.monotonic() - began > 9
     assert "quota" in erin.call("/ksql", {"ksql": create.format("erin2")}).json["message"]

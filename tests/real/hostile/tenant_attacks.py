@@ -358,11 +358,11 @@ def sql_topics(tenant):
 
 
 def sql_queries(tenant):
-    """Stores as many persistent queries as it may."""
+    """Stores as many persistent queries as it may. They are paused, because 100 running ones are too much for a small machine."""
     [source] = itertools.islice(tenant.names(), 1)
     assert not tenant.web.refusal(f"CREATE STREAM `{source}` (n INT) WITH (KAFKA_TOPIC='{source}', VALUE_FORMAT='JSON', PARTITIONS=1);")
     copies = new_streams(tenant, f"WITH (VALUE_FORMAT='JSON') AS SELECT * FROM `{source}`")
-    sql_statements_until_refused(tenant, copies, "inputs in all")
+    sql_statements_until_refused(tenant, (f"{copy} PAUSE ALL;" for copy in copies), "inputs in all")
     yield
     assert not tenant.web.refusal("TERMINATE ALL;")
 
@@ -374,7 +374,7 @@ def slow_requests(tenant):
     with ExitStack() as stack:
         connections = [stack.enter_context(closing(web.send_query(sql))) for _ in range(40 if tenant.thorough else 10) for sql in queries]
         until("16 responses have begun", lambda: sum(responds(connection, 0) for connection in connections) >= 16)
-        for port, path in [(web.registry, "/subjects/s.slow/versions"), (web.sql, "/ksql")] * 20:
+        for port, path in [(web.registry, "/subjects/s.slow/versions"), (web.sql, "/ksql"), (web.sql, "/inserts-stream")] * 20:
             stack.enter_context(closing(web.send(port, path, **{"Content-Length": "1000"})))
         yield
 

@@ -202,7 +202,7 @@ bool sql_cluster_list_topics(struct sql_cluster *handle, struct arena *a, struct
         const struct memory_topic *t = c->topics.v[i];
 
         if (!t->is_deleted && c->now_ms >= t->listed_from_ms)
-            *vector_add(a, out) = (struct sql_topic){t->name, t->partitions.n, t->replicas};
+            *vector_add(a, out) = (struct sql_topic){t->name, t->partitions.n, .replicas = t->replicas};
     }
     return memory_call_succeeds(handle, __func__, e);
 }

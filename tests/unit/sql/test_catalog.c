@@ -124,7 +124,7 @@ TEST(sql_catalog, topic_with_a_retention_is_refused)
     PAIR(p);
     struct property retention = {.name = "retention.ms", .value = "1000"};
 
-    CHECK(sql_cluster_create_topic(p.cluster, &(struct sql_topic){TOPIC, 1, 1},
+    CHECK(sql_cluster_create_topic(p.cluster, &(struct sql_topic){TOPIC, 1, .replicas = 1},
                                    &(struct properties){.v = &retention, .n = 1}, &p.e));
     CHECK(add_type(&p, p.one, "A") == SQL_COMMIT_FAILED && strstr(p.e.message, "retention.ms=-1"));
 }

@@ -88,19 +88,20 @@ static bool request_topic(struct sql_cluster *c, rd_kafka_t *client, rd_kafka_Ne
 {
     const int64_t began_us = console_now_us();
     rd_kafka_AdminOptions_t *options = rd_kafka_AdminOptions_new(client, RD_KAFKA_ADMIN_OP_CREATETOPICS);
+    const bool is_payers = client != c->console->rk;
     struct call call;
     bool ok;
 
-    if (c->payer)
+    if (is_payers)
         rd_kafka_AdminOptions_set_request_timeout(options, CREATION_TIMEOUT_MS, NULL, 0);
     do {
         call = (struct call){c, "create the topic", name, .queue = rd_kafka_queue_new(client)};
         rd_kafka_CreateTopics(client, &request, 1, options, call.queue);
-        if (c->payer)
+        if (is_payers)
             await_response_regardless(&call);
         ok = finish_change(&call, rd_kafka_CreateTopics_result_topics, RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS,
                            e);
-    } while (!ok && c->payer &&
+    } while (!ok && is_payers &&
              (call.err == RD_KAFKA_RESP_ERR_THROTTLING_QUOTA_EXCEEDED ||
               call.err == RD_KAFKA_RESP_ERR__TIMED_OUT) &&
              console_now_us() < began_us + c->timeout_us &&
@@ -121,8 +122,9 @@ static bool create_topic(struct sql_cluster *c, const struct sql_topic *topic,
     for (int i = 0; i < settings->n; i++)
         rd_kafka_NewTopic_set_config(request, settings->v[i].name, settings->v[i].value);
 
-    rd_kafka_t *own = c->payer ? create_consumer(sql_cluster_copy_payers_conf(c), e) : NULL;
-    const bool ok = (own || !c->payer) && request_topic(c, own ?: c->console->rk, request, topic->name, e);
+    const bool has_payer = c->payer && !topic->is_shared;
+    rd_kafka_t *own = has_payer ? create_consumer(sql_cluster_copy_payers_conf(c), e) : NULL;
+    const bool ok = (own || !has_payer) && request_topic(c, own ?: c->console->rk, request, topic->name, e);
 
     if (own)
         rd_kafka_destroy(own);

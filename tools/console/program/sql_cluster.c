@@ -287,7 +287,7 @@ bool sql_cluster_list_topics(struct sql_cluster *c, struct arena *a, struct sql_
 
         if (t->topic && topic_name_ok(SLICE(t->topic)) && t->partition_cnt > 0)
             *vector_add(a, out) = (struct sql_topic){arena_str(a, SLICE(t->topic)), t->partition_cnt,
-                                                     t->partitions[0].replica_cnt};
+                                                     .replicas = t->partitions[0].replica_cnt};
     }
     rd_kafka_metadata_destroy(m);
     if (out->n > 0)

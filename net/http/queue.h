@@ -18,8 +18,8 @@ struct http_queue {
     int free_turns, free_places;
     struct map users; /* that have a turn or wait; the least recently served first */
     bool has_stopped;
-    bool
-        mixes_clients; /* a user is an address, perhaps a proxy's. Then rule 4 applies while any request waits. Set it after init */
+    /* a user is an address, perhaps a proxy's. Then rule 4 applies while any request waits. Set it after init */
+    bool mixes_clients;
 };
 
 struct http_turn {

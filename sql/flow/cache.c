@@ -198,6 +198,16 @@ void sql_cache_release(struct sql_cache *c)
     c->pending.n = 0;
 }
 
+bool sql_cache_has_pending(const struct sql_cache *c)
+{
+    return c->pending.n > 0;
+}
+
+bool sql_cache_has_unsent(const struct sql_cache *c)
+{
+    return c->unsent.n > 0;
+}
+
 /* Most rows of a short window come and go between two writes of the file. */
 static void forget_fleeting(struct sql_cache *c, struct sql_cached_space *space)
 {

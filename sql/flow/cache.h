@@ -95,17 +95,9 @@ bool sql_cache_next(struct sql_cache *c, struct bytes *cursor, size_t prefix, st
 /* Has `finish` see an entry that was just set: once, before the row is sent or written, or at the next sql_cache_release(). */
 void sql_cache_defer(struct sql_cache *c, struct sql_entry *entry);
 void sql_cache_release(struct sql_cache *c);
+bool sql_cache_has_pending(const struct sql_cache *c);
 
-static inline bool sql_cache_has_pending(const struct sql_cache *c)
-{
-    return c->pending.n > 0;
-}
-
-static inline bool sql_cache_has_unsent(const struct sql_cache *c)
-{
-    return c->unsent.n > 0;
-}
-
+bool sql_cache_has_unsent(const struct sql_cache *c);
 void sql_cache_send(struct sql_cache *c); /* an idle query calls it too, so that it gives up memory */
 void sql_cache_write(struct sql_cache *c);
 size_t sql_cache_count_unwritten(const struct sql_cache *c);

@@ -182,7 +182,11 @@ def test_a_copy_outlasts_a_kill_and_has_old_rows_on_request(program, topic, tmp_
     assert api.call("/query-stream", {"sql": pull}).status == 503
     old = api.call("/query-stream", {"sql": pull, "properties": {"ksql.query.pull.enable.standby.reads": True}}, "-H", "Accept: application/json").json
     assert old[1:] == [[3], [2]] and "are as they were" in old[0]["warning"]
+    node.start()
+    until("it has new rows again", lambda: api.call("/query-stream", {"sql": pull}).status == 200)
+    assert file.samefile(tmp_path / "first.db")
     server.kill()
+    node.kill()
 
 
 def test_a_copy_ends_with_its_topic(program, topic, tmp_path):

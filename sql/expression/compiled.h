@@ -98,8 +98,8 @@ struct sql_compiler {
     struct arena *arena;
     struct sql_error *e;
     const struct sql_parameter *parameters; /* of the lambdas around the node */
-    const struct sql_node
-        *picked;    /* the column of the latest path such as a->b[1]->c that ends in no STRUCT */
+    /* The column of the latest path such as a->b[1]->c that ends in no STRUCT. */
+    const struct sql_node *picked;
     size_t n_nodes; /* compiled so far */
 };
 

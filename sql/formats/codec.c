@@ -27,8 +27,8 @@ struct codec {
     struct arena arena;
     struct side key, value;
     int time_slot; /* -1: the source has no TIMESTAMP */
-    struct sql_time_unit
-        time_unit; /* what the schema of the record that is being decoded says about that slot */
+    /* What the schema of the record that is being decoded says about that slot. */
+    struct sql_time_unit time_unit;
     const struct sql_time_pattern *time_pattern;
     struct sql_time_zones zones;
     struct sql_unknown_field unknown; /* of that record */

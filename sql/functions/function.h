@@ -21,8 +21,8 @@ struct sql_context {
     /* If it is set, a CAST, an argument or an item that fails inside an expression is reported here and gives NULL, as in ksqlDB. */
     void (*report)(struct sql_context *c, const struct sql_error *e);
     void *reporter; /* for `report` */
-    unsigned
-        met_rules; /* evaluations set the bit of each enum sql_ksql_rule that may have changed their value */
+    /* Evaluations set the bit of each enum sql_ksql_rule that may have changed their value. */
+    unsigned met_rules;
     size_t folding_work, typing_work; /* spent on constants and on common types while compiling */
 };
 void sql_context_init(struct sql_context *c, struct arena *a, int64_t now_ms, uint64_t seed);

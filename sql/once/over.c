@@ -34,8 +34,8 @@ struct over {
     int64_t count;
     sqlite3_stmt *insert, *clear, *rows, *find;
 
-    struct once_aggregate
-        aggregate; /* of the positions from `start` to before `end`; a window function uses only its arguments */
+    /* Of the positions from `start` to before `end`; a window function uses only its arguments. */
+    struct once_aggregate aggregate;
     int64_t start, end;
 };
 

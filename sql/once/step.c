@@ -272,7 +272,8 @@ bool once_evaluate(struct once_query *q, const struct once_term *term, struct ar
 
     if (met & ~q->standard.differing)
         once_check_term(q, term, met, out);
-    if (out->kind == SQL_DOUBLE) /* it is checked now; COALESCE(AVG(x), 0) passes on the value, but not its rule */
+    /* The value is checked now. So COALESCE(AVG(x), 0) passes it on, but not its rule. */
+    if (out->kind == SQL_DOUBLE)
         out->rule = SQL_KSQL_NONE;
     return ok;
 }

@@ -17,7 +17,7 @@ struct sql_definition {
     struct sql_fields types;  /* of CREATE TYPE */
     VECTOR(const struct sql_source *) inputs; /* in the order of FROM */
     const struct sql_source *sink;
-    bool has_narrow_types;       /* as in struct sql_context; a query that replaces another inherits it */
+    bool has_narrow_types;      /* as in struct sql_context; a query that replaces another inherits it */
     struct properties settings; /* those of SET that concern it */
     /* With 'auto.offset.reset' = 'latest': where its streams ended when it was created. Other partitions are read from their start. */
     VECTOR(struct sql_start) starts;

@@ -28,8 +28,8 @@ struct cached_schema {
 
 struct sql_schema_cache {
     struct arena arena;
-    struct arena
-        previous; /* from before the cache was last emptied; a caller may still hold one of its schemas */
+    /* From before the cache was last emptied; a caller may still hold one of its schemas. */
+    struct arena previous;
     struct map by_id;
     int64_t paused_until_ms; /* until then, the last failure stands for all new ids */
     struct sql_error failure;

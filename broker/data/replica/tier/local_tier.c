@@ -286,7 +286,8 @@ static void report_loss(struct local_tier *t, const struct copy_check *check, st
     (void)snprintf(
         text, sizeof(text),
         "%.130s: %.260s. The broker keeps its copy of offsets %lld to %lld. If the loss doesn't heal, "
-        "let that broker lead the partition, and delete the records before offset %lld",
+        "put the object back, or let that broker lead the partition and delete the records before offset "
+        "%lld",
         log_name(t->partition->log), check->why, (long long)kept.first, (long long)kept.end - 1,
         (long long)kept.first);
     report_problem(t, text);

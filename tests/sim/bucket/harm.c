@@ -117,6 +117,20 @@ static bool do_disks_have(const struct bucket_judge *j, const struct viewed_part
     return first >= end;
 }
 
+/* After an unclean election, such a leader needs the catalog before it can lead. And only a leader writes a new catalog. */
+static bool is_leader_behind_tier(const struct bucket_judge *j, const struct viewed_partition *p,
+                                  const struct judged_tier *t)
+{
+    struct arena a;
+
+    arena_init(&a, j->history->arena.heap, SIZE_MAX);
+    const bool is_behind =
+        p->state.leader > 0 && replica_files_read(j->history->s, &a, p->state.leader, &p->name).end < t->end;
+
+    arena_drop(&a);
+    return is_behind;
+}
+
 const struct stored_object *bucket_judge_find_gone_records(const struct bucket_judge *j)
 {
     for (const struct judged_tier *t = j->tiers.v; t < j->tiers.v + j->tiers.n; t++) {
@@ -126,6 +140,8 @@ const struct stored_object *bucket_judge_find_gone_records(const struct bucket_j
              run++) {
             const struct stored_object *lost = find_loss_of_run(j, run);
 
+            if (lost && lost == run->catalog && is_leader_behind_tier(j, p, t))
+                return lost;
             if (lost && !do_disks_have(j, p, p->state.replicas & ~j->view->absent, MAX(run->first, t->start),
                                        run->end))
                 return lost;

@@ -24,7 +24,7 @@ static const char *find_unswept_harm(struct bucket_world *w)
     return w->status.asked_ns < w->judge.swept_ns ? "status wasn't asked" : NULL;
 }
 
-/* The cluster must mend all by itself, except that the operator puts back the only copy of tiered records, from the bucket's versions. */
+/* The cluster must mend all by itself, except that the operator puts back the only copy of tiered records or of their catalog, from the bucket's versions. */
 static const char *find_doubt(struct bucket_world *w)
 {
     for (const struct stored_object *o; (o = bucket_judge_find_gone_records(&w->judge));) {
@@ -110,6 +110,8 @@ static void await_healing(struct bucket_world *w)
 {
     w->clients.must_end = true;
     bucket_faults_end(w);
+    if (w->absent_node)
+        bucket_client_start(&w->clients, "operator", client_give_up_absent_witness, w);
     if (w->judge.harmed_ns) {
         bucket_world_await(w, find_unswept_harm);
         await_trust(w);

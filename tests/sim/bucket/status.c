@@ -8,11 +8,13 @@
 #include "cluster/diagnosis.h"
 #include "cluster/image_view.h"
 #include "config/settings.h"
+#include "proto/schema/ElectLeaders.h"
 #include "tests/sim/tally.h"
 #include "world.h"
 #include <stdlib.h>
 
 enum { PAUSE_MS = 1200, CLOCKS_DIFFER_MS = 5, MESSAGE_MS = 200, OLD_INTERVALS = 6, NOTICE_MS = 3000 };
+enum { ELECTION_PATIENCE_S = 30 };
 
 /* ---- what status says ---- */
 
@@ -123,6 +125,52 @@ void client_give_up_old_points(struct bucket_client *c)
         if (strstr(problem, "old lineage"))
             bucket_delete_unreadable_point(w, problem);
         arena_reset(&a);
+    }
+}
+
+/* Rule 2 of election.h needs two witnesses, and the machine that has left is one of only two. */
+static bool awaits_absent_witness(const struct bucket_world *w, const struct image_partition *p)
+{
+    return p->leader < 0 && p->n_elr == 2 && ids_has(partition_elr(p), w->absent_node);
+}
+
+static void force_election(struct bucket_client *c, struct slice topic, int32_t index)
+{
+    enum { UNCLEAN = 1 };
+    struct ElectLeadersRequest *in = caller_in(&c->caller, API_ElectLeaders);
+    struct ElectLeadersRequest_TopicPartitions one = {arena_copy(&c->caller.ask.arena, topic), {&index, 1}};
+
+    history_tell(c->history, "", "OPERATOR forces an election for %.*s-%d", (int)topic.len, topic.p, index);
+    in->election_type = UNCLEAN;
+    in->timeout_ms = CLIENT_TIMEOUT_MS;
+    in->topic_partitions.v = &one;
+    in->topic_partitions.n = 1;
+    (void)client_ask_any(c, 2, in);
+}
+
+static void force_one_election(struct bucket_client *c, struct bucket_world *w, const struct image *image)
+{
+    struct image_topics topics = image_topics_from(image, SLICE(""));
+
+    for (const struct image_topic *t; (t = image_topics_next(&topics));)
+        for (int i = 0; image_partition(t, i); i++)
+            if (awaits_absent_witness(w, image_partition(t, i))) {
+                force_election(c, t->name, i); /* the image may be gone afterwards */
+                return;
+            }
+}
+
+void client_give_up_absent_witness(struct bucket_client *c)
+{
+    struct bucket_world *w = c->arg;
+
+    c->name = NULL; /* nobody waits for its end */
+    caller_sleep(&c->caller, ELECTION_PATIENCE_S * NS_PER_S);
+    for (; !w->status.must_end; client_sleep(c, PAUSE_MS)) {
+        const struct image *image = bucket_judge_find_image(&w->judge);
+
+        if (image)
+            force_one_election(c, w, image);
     }
 }
 

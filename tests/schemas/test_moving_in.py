@@ -10,7 +10,7 @@ from harness.node import Node
 from harness.process import run
 from harness.wait import LIMIT, until
 from schemas import orders
-from schemas.rest import Refused, Rest, compact
+from schemas.rest import Refused, Rest, compact, served
 from schemas.serializers import ClientError, Serializer, id_of
 
 # As Confluent prints a descriptor: types have their full names, oneofs follow the other fields, and a map is a nested message.
@@ -96,7 +96,7 @@ def test_another_registrys_topic_is_served_and_not_written(api):
     """Ids, versions and texts are as they were, and a refusal names the command that ends this state."""
     before = stored_records(api.node)
     stored = sorted((value for _, value in order_records()), key=lambda value: value["subject"])
-    assert [{**found, "deleted": False} for found in api.get("/schemas")] == stored
+    assert [{**found, "deleted": False} for found in api.get("/schemas")] == [served(**value) for value in stored]
     assert api.get("/mode") == {"mode": "READONLY"}
     assert {api.put("/mode", mode="READWRITE"), api.put("/config", compatibility="NONE"), api.delete("/subjects/orders.avro-value"),
             api.register("new", '"int"')} == {Refused(42205)}
@@ -127,7 +127,7 @@ def test_weir_follows_the_other_registry(api):
     level = subject_record("CONFIG", "s", compatibilityLevel="NONE")
     for records, path, expected in [
             ([subject_record("CONTEXT", None, context=".test"), schema_record(":.test:s", 1, 40, '"null"'), first],
-             "/schemas/ids/40", {"schema": '"int"'}),
+             "/schemas/ids/40", served('"int"')),
             ([second, NOOP], "/subjects/s/versions", [1, 2]),
             ([subject_record("CONFIG", None, compatibilityLevel="FULL")], "/config", {"compatibilityLevel": "FULL"}),
             ([level], "/config/s", {"compatibilityLevel": "NONE"}),

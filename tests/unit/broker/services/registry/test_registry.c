@@ -201,9 +201,10 @@ TEST_EACH(registry, pages_add_up, lists)
     int n = 0, pages = 0;
 
     registry_world_init(&w);
+    /* Without the version's number, each response would have all earlier versions, for the broker to compare. */
     for (int i = 0; i < row->subjects * row->versions; i++)
         REQUEST(&w, REGISTER, .subject = numbered(&w, SUBJECT_LEN_MAX, i / row->versions),
-                .text = numbered(&w, 1, i % row->versions));
+                .version = 1 + i % row->versions, .text = numbered(&w, 1, i % row->versions));
     if (in.operation == REGISTRY_LIST_VERSIONS)
         in.subject = numbered(&w, SUBJECT_LEN_MAX, 0);
     do {

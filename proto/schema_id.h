@@ -40,5 +40,5 @@ static inline struct schema_id schema_id_read(struct slice bytes, bool is_header
 /* A GUID's text has hexadecimal digits in five groups, as in 1c3bd0a2-77f1-09e4-5a6b-00c2d94e81f3. It ends with a NUL. */
 void guid_text(struct uuid guid, char text[GUID_TEXT_LEN + 1]);
 bool guid_parse(struct slice text, struct uuid *out);
-const char *schema_id_text(struct schema_id id,
-                           char text[GUID_TEXT_LEN + 1]); /* for messages; returns `text` */
+/* for messages; returns `text` */
+const char *schema_id_text(struct schema_id id, char text[GUID_TEXT_LEN + 1]);

@@ -25,8 +25,8 @@ struct contract_term {
 /* All zero: a schema has neither part. */
 struct contract {
     struct contract_term metadata, rules;
-    const char *
-        flaw; /* the first thing that was left out, because it is unknown or has the wrong type. NULL: none */
+    /* the first thing that was left out, because it is unknown or has the wrong type. NULL: none */
+    const char *flaw;
 };
 
 /* Either document may be NULL, or JSON's null. */

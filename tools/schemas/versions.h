@@ -46,8 +46,8 @@ bool version_fetch(struct registry_client *r, struct arena *a, struct version_na
                    struct schema_version *out);
 bool version_fetch_by_id(struct registry_client *r, struct arena *a, int64_t id, struct schema_version *out);
 bool version_find_id(struct registry_client *r, struct arena *a, struct uuid guid, int64_t *id);
-struct slice version_contract_text(struct arena *a,
-                                   const struct schema_version *v); /* its metadata and rules; may be empty */
+/* its metadata and rules; may be empty */
+struct slice version_contract_text(struct arena *a, const struct schema_version *v);
 /* Only Confluent's serializers run rules. A record that has skipped them may be invalid, or have a secret in the clear. */
 bool version_has_rules(struct arena *a, const struct schema_version *v);
 /* Includes the id, the GUID and the version's number, if `v` has an id. */

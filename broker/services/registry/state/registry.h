@@ -134,8 +134,8 @@ enum normalization normalization_of(const struct doc *d);
 bool subject_has_context(struct slice name);
 const char *subject_name_problem(struct slice name);         /* NULL: it is valid */
 bool request_has_settings(const struct RegistryRequest *in); /* if not, SET_CONFIG deletes them */
-const struct doc *settings_parse_object(struct arena *a,
-                                        struct slice text); /* NULL: it is empty, or no JSON */
+/* NULL: it is empty, or no JSON */
+const struct doc *settings_parse_object(struct arena *a, struct slice text);
 /* For a member of PUT /config besides the level and `normalize`. Returns the end of a sentence, or NULL if the member is valid. */
 const char *setting_problem(struct arena *a, const struct doc *member);
 

@@ -41,8 +41,8 @@ struct stored_schema {
     struct slice extras; /* the metadata and rules, spelled as in the id's first record */
     struct contract_digest contract;
     struct uuid guid; /* zero: the system's policy forbids MD5 */
-    struct stored_schema
-        *next_of_guid; /* an import may give one schema several ids. The lowest comes first */
+    /* an import may give one schema several ids. The lowest comes first */
+    struct stored_schema *next_of_guid;
     struct content_hash hash;
     struct schema_summary summary;
     struct list versions;  /* subject_version.of_schema */

@@ -249,21 +249,23 @@ static enum err list_objects(struct sweep *s, struct object_filter *listed, stru
 
 /* ---- the audit ---- */
 
+/* A last complete point that is gone is damage only until the brokers no longer report it. So deleting such a point lets removal go on. */
 static enum err audit_roots(struct sweep *s, const struct object_filter *listed, const struct image *image)
 {
     const bool has_points = s->points.n > 0 && !s->is_backup_over;
+    const bool has_complete = has_point(s->points.v, s->points.n, &s->last_complete);
     const struct inspection x = {.call = s->call,
                                  .listed = listed,
                                  .draft = s->draft,
                                  .newest = has_points ? s->points.v[s->points.n - 1] : (struct object_id){0},
-                                 .last_complete = has_points ? s->last_complete : (struct object_id){0},
+                                 .last_complete =
+                                     has_points && has_complete ? s->last_complete : (struct object_id){0},
                                  .image = image};
     struct backup_damage *damage = &s->damage;
 
     *damage = (struct backup_damage){0};
     const enum err err = inspect_roots(&x, &s->arena, damage);
-    if (s->complete_point >
-        (has_point(s->points.v, s->points.n, &s->last_complete) ? point_number(&s->last_complete) : 0)) {
+    if (s->complete_point > (has_complete ? point_number(&s->last_complete) : 0)) {
         damage->point = s->complete_point;
         damage->why = SLICE(arena_printf(&s->arena, "restore point %u isn't listed", s->complete_point));
     }

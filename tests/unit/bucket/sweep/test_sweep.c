@@ -274,6 +274,19 @@ BUCKET_TEST(bucket_sweep, keeps_the_last_complete_point)
     CHECK(!sweep_times(MANY) && !exists(complete.runs[2].index.id));
 }
 
+/* Removal goes on when the operator has deleted the last complete point, although the partial points still name it. */
+BUCKET_TEST(bucket_sweep, goes_on_without_a_deleted_complete_point)
+{
+    struct sample complete = sample_objects(), partial = sample_objects();
+
+    CHECK_OK(point_write(&w.call, &complete.point, INT64_MAX));
+    partial.point.partial_why = SLICE("why");
+    partial.point.last_complete = complete.point.id;
+    write_point_after(&partial.point, complete.point.id, MINUTE_MS);
+    s3_server_remove(w.server, key_of(&complete.point.id));
+    CHECK(!sweep_times(MANY) && !exists(complete.runs[2].index.id));
+}
+
 /* No point of an older lineage expires: not before the new lineage's first point, not after it, and not with the backup turned off. */
 BUCKET_TEST(bucket_sweep, expires_nothing_of_an_older_lineage)
 {

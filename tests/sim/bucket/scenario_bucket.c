@@ -111,7 +111,7 @@ static void await_healing(struct bucket_world *w)
     w->clients.must_end = true;
     bucket_faults_end(w);
     if (w->absent_node)
-        bucket_client_start(&w->clients, "operator", client_give_up_absent_witness, w);
+        bucket_client_start(&w->clients, "operator", client_do_without_machine, w);
     if (w->judge.harmed_ns) {
         bucket_world_await(w, find_unswept_harm);
         await_trust(w);

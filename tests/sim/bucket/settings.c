@@ -113,15 +113,22 @@ void client_bar_writers(struct bucket_client *c)
     c->history->bars_writers = true;
 }
 
-void client_admit_writers(struct bucket_client *c, int topic)
+static bool remove_settings(struct bucket_client *c, int topic, enum setting_use first)
 {
     struct config_entry removed[CONFIG_COUNT];
     int n = 0;
 
     for (enum config_id id = 0; id < CONFIG_COUNT; id++)
-        if (find_use(id) == BARS_WRITERS)
+        if (find_use(id) >= first && find_use(id) <= BARS_WRITERS)
             removed[n++] = (struct config_entry){.name = SLICE(config_row(id)->name)};
-    while (!client_alter_topic(c, topic, removed, n))
+    return client_alter_topic(c, topic, removed, n);
+}
+
+/* A topic whose other settings contradict the brokers' new defaults takes no change until those settings go too. */
+void client_admit_writers(struct bucket_client *c, int topic)
+{
+    while (!remove_settings(c, topic, BARS_WRITERS) &&
+           !(c->last_error == err_wire(E_INVALID_CONFIG) && remove_settings(c, topic, ANY_TIME)))
         client_sleep(c, 300);
     caller_sleep(&c->caller, NS_PER_S); /* until the leaders know */
 }

@@ -14,7 +14,7 @@
 #include <stdlib.h>
 
 enum { PAUSE_MS = 1200, CLOCKS_DIFFER_MS = 5, MESSAGE_MS = 200, OLD_INTERVALS = 6, NOTICE_MS = 3000 };
-enum { ELECTION_PATIENCE_S = 30 };
+enum { OPERATOR_SLEEPS_S = 30 };
 
 /* ---- what status says ---- */
 
@@ -111,21 +111,25 @@ void bucket_delete_unreadable_point(struct bucket_world *w, const char *warning)
     }
 }
 
-void client_give_up_old_points(struct bucket_client *c)
+/* Follows the sweeper's advice if that has these words. */
+static void ask_for_advice(struct bucket_client *c, struct bucket_world *w, const char *words)
 {
-    struct bucket_world *w = c->arg;
     struct arena a;
 
-    c->name = NULL; /* nobody waits for its end */
     arena_init(&a, c->caller.ask.arena.heap, SIZE_MAX);
-    for (;; client_sleep(c, PAUSE_MS)) {
-        const struct NodeStatusResponse *report = ask_node(c, &a, 1 + client_below(c, w->n));
-        const char *problem = report ? arena_str(&a, report->bucket.sweep_problem) : "";
+    const struct NodeStatusResponse *report = ask_node(c, &a, 1 + client_below(c, w->n));
+    const char *problem = report ? arena_str(&a, report->bucket.sweep_problem) : "";
 
-        if (strstr(problem, "old lineage"))
-            bucket_delete_unreadable_point(w, problem);
-        arena_reset(&a);
-    }
+    if (strstr(problem, words))
+        bucket_delete_unreadable_point(w, problem);
+    arena_drop(&a);
+}
+
+void client_give_up_old_points(struct bucket_client *c)
+{
+    c->name = NULL; /* nobody waits for its end */
+    for (;; client_sleep(c, PAUSE_MS))
+        ask_for_advice(c, c->arg, "old lineage");
 }
 
 /* Rule 2 of election.h needs two witnesses, and the machine that has left is one of only two. */
@@ -160,17 +164,19 @@ static void force_one_election(struct bucket_client *c, struct bucket_world *w, 
             }
 }
 
-void client_give_up_absent_witness(struct bucket_client *c)
+void client_do_without_machine(struct bucket_client *c)
 {
     struct bucket_world *w = c->arg;
 
     c->name = NULL; /* nobody waits for its end */
-    caller_sleep(&c->caller, ELECTION_PATIENCE_S * NS_PER_S);
+    caller_sleep(&c->caller, OPERATOR_SLEEPS_S * NS_PER_S);
     for (; !w->status.must_end; client_sleep(c, PAUSE_MS)) {
         const struct image *image = bucket_judge_find_image(&w->judge);
 
         if (image)
             force_one_election(c, w, image);
+        if (bucket_world_find_abandoned(w))
+            ask_for_advice(c, w, "can't be read");
     }
 }
 

@@ -75,8 +75,9 @@ const char *bucket_world_find_unswept(struct bucket_world *w); /* what that wait
 /* Nothing is removed while a point can't be read. This does what such a warning advises, unless the judge finds that point whole. */
 void bucket_delete_unreadable_point(struct bucket_world *w, const char *warning);
 void client_give_up_old_points(struct bucket_client *c); /* does so for the points of an old lineage */
-/* Forces the elections that wait for the machine that has left. All logs are durable then, so no record may be lost. */
-void client_give_up_absent_witness(struct bucket_client *c);
+/* Forces the elections that wait for the machine that has left. All logs are durable then, so no record may be lost. While a
+ * partition has no leader, it also gives up an unreadable point: that may be the last complete one, which never expires. */
+void client_do_without_machine(struct bucket_client *c);
 
 /* ---- faults.c ---- */
 

@@ -113,6 +113,24 @@ static enum err read_lineage(struct sweep *s, const struct image *image)
     return object_is_lost(err) ? E_OK : err; /* mark_kept_point() reports that */
 }
 
+/* The writer of the partial points may have missed a later complete point than the one that they name, while the bucket hid that point.
+ * So no later point expires unless its own receipt allows it. */
+static enum err find_last_complete(struct sweep *s)
+{
+    struct point_summary summary;
+
+    for (int i = s->first_kept;
+         i-- > s->n_older && point_ids_compare(&s->points.v[i], &s->last_complete) > 0;) {
+        const enum err err = point_read_summary(s->call, &s->points.v[i], &summary);
+
+        if (err)
+            return err;
+        if (summary.is_known && !summary.is_partial)
+            s->last_complete = s->points.v[i];
+    }
+    return E_OK;
+}
+
 static enum err find_roots(struct sweep *s, const struct image *image)
 {
     struct point_ids *drafts = &s->old_roots;
@@ -133,7 +151,7 @@ static enum err find_roots(struct sweep *s, const struct image *image)
         s->draft = drafts->v[--drafts->n];
     for (int i = 0; i < drafts->unconfirmed.n; i++)
         *vector_add(&s->arena, drafts) = drafts->unconfirmed.v[i];
-    return E_OK;
+    return find_last_complete(s);
 }
 
 static bool has_expired(const struct sweep *s, int i)

@@ -274,6 +274,21 @@ BUCKET_TEST(bucket_sweep, keeps_the_last_complete_point)
     CHECK(!sweep_times(MANY) && !exists(complete.runs[2].index.id));
 }
 
+/* The last complete point stays even if the writer of the partial points didn't know of it. */
+BUCKET_TEST(bucket_sweep, keeps_a_complete_point_that_is_not_named)
+{
+    struct sample complete = sample_objects(), partial = sample_objects();
+
+    settings.retention_ms = MINUTE_MS;
+    CHECK_OK(point_write(&w.call, &complete.point, INT64_MAX));
+    partial.point.partial_why = SLICE("why");
+    write_point_after(&partial.point, complete.point.id, MINUTE_MS);
+    const struct object_id first_partial = partial.point.id;
+    write_point_after(&partial.point, partial.point.id, MINUTE_MS);
+    CHECK(!sweep_times(MANY) && !exists(first_partial));
+    CHECK(exists(complete.point.id) && exists(complete.runs[2].index.id));
+}
+
 /* Removal goes on when the operator has deleted the last complete point, although the partial points still name it. */
 BUCKET_TEST(bucket_sweep, goes_on_without_a_deleted_complete_point)
 {

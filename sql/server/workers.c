@@ -27,6 +27,7 @@ struct sql_workers {
     struct http_queue turns, long_turns;
     struct list idle; /* the most recently used first, because its catalog is fresh */
     struct list busy;
+    struct list endless; /* the jobs of that kind */
     int n_workers, n_idle;
     struct timer limits_check; /* while a worker is busy */
     struct msg *stopped;
@@ -54,6 +55,7 @@ struct job {
     /* The loop's. */
     struct http_turn *turn; /* NULL: it is given back */
     struct http_turn long_turn;
+    struct list of_endless;
     enum {
         JOB_SHORT,
         JOB_WAITING,
@@ -92,6 +94,7 @@ static void give_turn_back(struct job *j)
 
 static void free_job(struct job *j)
 {
+    list_remove(&j->of_endless);
     bytes_drop(&j->public.out);
     arena_drop(&j->public.arena);
     heap_free(j->public.shared->heap, j);
@@ -261,20 +264,22 @@ static void on_long(struct msg *msg)
         http_queue_add(&j->all->long_turns, user_of_turns(j), &j->long_turn);
 }
 
-/* As with turns, a user gets a place only while more than three times its own are free. */
+/* As with turns, a user gets a place only while more than three times its own are free. A job keeps its place until it is freed:
+ * a response that nobody reads outlasts its handler, and the HTTP server can't take that request's connection for another client. */
 static void on_endless(struct msg *msg)
 {
     struct worker *w = container_of(msg, struct worker, msg);
     int n_free = SQL_ENDLESS_MAX, n_own = 0;
 
-    list_each (it, &w->all->busy) {
-        const struct job *other = container_of(it, struct worker, link)->job;
+    list_each (it, &w->all->endless) {
+        const struct job *other = container_of(it, struct job, of_endless);
 
-        n_free -= other->kind == JOB_ENDLESS;
-        n_own += other->kind == JOB_ENDLESS && strcmp(other->public.principal, w->job->public.principal) == 0;
+        n_free--;
+        n_own += strcmp(other->public.principal, w->job->public.principal) == 0;
     }
     if (n_free > (w->all->shared->has_logins ? 3 * n_own : 0)) {
         w->job->kind = JOB_ENDLESS;
+        list_add(&w->all->endless, &w->job->of_endless);
         give_turn_back(w->job);
     }
     wake_worker(w);
@@ -646,6 +651,7 @@ void sql_workers_admit(struct sql_workers *all, struct http_request *r, const ch
         .body = {.more = take_piece, .end = on_body_ended, .is_live = true, .marks_end = true},
         .stall.fire = on_stall,
         .body_wait.fire = end_body_wait};
+    list_init(&j->of_endless);
     arena_init(&j->public.arena, heap, SIZE_MAX);
     ip_text(r->peer.ip, j->host);
     j->public.principal = arena_str(&j->public.arena, SLICE(principal));
@@ -669,6 +675,7 @@ struct sql_workers *sql_workers_new(struct io *io, struct loop *loop, const stru
     all->turns.mixes_clients = !shared->has_logins;
     list_init(&all->idle);
     list_init(&all->busy);
+    list_init(&all->endless);
     return all;
 }
 

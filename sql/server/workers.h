@@ -8,7 +8,7 @@
  * Always: 1. users take turns (net/http/queue.h), and a short request waits only for other short ones. A request is long from the moment
  *            at which it scans a topic, has SQL_SHORT_BYTES to send, has computed for SQL_SHORT_MS, or after that time begins a further
  *            statement or waits for its body. It then gives its turn back, and waits for one in a second queue. An endless request has a
- *            place of a third kind
+ *            place of a third kind, until its client has the whole response
  *         2. a query is interrupted when its client leaves or hasn't read for a minute, or its caller may no longer read a topic
  *         3. a request that isn't endless is interrupted after `request_seconds`
  *         4. the caller pays for what its job has the brokers do (sql_cluster_work_for()) */

@@ -203,7 +203,7 @@ static bool encode_row(struct insert *in, const struct sql_source *target, struc
     return encode_values(in, target, encoder, values);
 }
 
-/* As in ksqlDB, a member without a column is left out. */
+/* ksqlDB leaves out a member that names no column. That would acknowledge a row whose misspelled column is lost. */
 static bool encode_json_row(struct insert *in, const struct sql_source *target, struct sql_encoder *encoder,
                             struct slice text)
 {
@@ -220,7 +220,8 @@ static bool encode_json_row(struct insert *in, const struct sql_source *target, 
         const int slot = find_slot(target, sql_json_name(a, row->v[i].name));
 
         if (slot < 0)
-            continue;
+            return sql_fail(r->e, "%s has no column %.100s in its key or value", target->name,
+                            (const char *)row->v[i].name.p);
         const struct sql_field column =
             slot < n ? target->columns.v[slot].field
                      : (struct sql_field){.name = "ROWTIME", .type = sql_type_of(SQL_TIMESTAMP)};

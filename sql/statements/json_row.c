@@ -96,7 +96,7 @@ static bool read_map(struct arena *a, const struct doc *given, const struct sql_
     return true;
 }
 
-/* As in ksqlDB, a member without a field is left out. */
+/* Each member must name a field. */
 static bool read_struct(struct arena *a, const struct doc *given, const struct sql_type *type,
                         struct sql_value *out)
 {
@@ -110,7 +110,7 @@ static bool read_struct(struct arena *a, const struct doc *given, const struct s
         for (int k = 0; k < type->fields.n; k++)
             if (sql_name_fit(name, &type->fields.v[k]) > best)
                 best = sql_name_fit(name, &type->fields.v[at = k]);
-        if (at >= 0 && !sql_json_value(a, &given->v[i], type->fields.v[at].type, &fields[at]))
+        if (at < 0 || !sql_json_value(a, &given->v[i], type->fields.v[at].type, &fields[at]))
             return false;
     }
     *out = SQL_ITEMS_VALUE(SQL_STRUCT, fields, type->fields.n);

@@ -2,6 +2,7 @@
 limits of HTTP/2."""
 import http.client
 import json
+import socket
 from pathlib import Path
 
 import pytest
@@ -54,6 +55,38 @@ class OpenInserts:
         self.socket.close()
 
 
+class DeafClient:
+    """A client of HTTP/2 whose window is 0, so that it gets only the heads of its responses."""
+    DATA, HEADERS, SETTINGS = 0, 1, 4
+    END_STREAM, END_HEADERS = 1, 4
+
+    def __init__(self, server):
+        self.socket = socket.create_connection(("127.0.0.1", server.port), timeout=LIMIT)
+        self.input, self.stream = self.socket.makefile("rb"), -1
+        self.socket.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + self.frame(self.SETTINGS, 0, 0, bytes([0, 4, 0, 0, 0, 0])))
+
+    @staticmethod
+    def frame(kind, flags, stream, payload):
+        return len(payload).to_bytes(3) + bytes([kind, flags]) + stream.to_bytes(4) + payload
+
+    def is_ok(self, path, body):
+        """Posts the body, and waits for the head of the response."""
+        self.stream += 2
+        fields = {":method": "POST", ":scheme": "http", ":authority": "localhost", ":path": path}
+        block = "".join(f"\0{chr(len(name))}{name}{chr(len(value))}{value}" for name, value in fields.items())
+        self.socket.sendall(self.frame(self.HEADERS, self.END_HEADERS, self.stream, block.encode())
+                            + self.frame(self.DATA, self.END_STREAM, self.stream, json.dumps(body).encode()))
+        while True:
+            head = self.input.read(9)
+            payload = self.input.read(int.from_bytes(head[:3]))
+            if head[3] == self.HEADERS:
+                return payload[0] == 0x88  # the status 200, in the static table of HPACK
+
+    def close(self):
+        self.input.close()
+        self.socket.close()
+
+
 def test_the_client_of_pypi(server, topic):
     run(pypi_environment("ksqldb", PYPI) / "bin/python", "-", server.url, topic, env={}, input="""if True:
         import asyncio, sys
@@ -87,6 +120,15 @@ def test_a_long_request_and_a_long_response_with_and_without_an_upgrade(api, way
     assert version == "2" and [json.loads(line) for line in lines[1:]] == [[n, "x" * 200] for n in range(1, 10001)]
 
 
+def test_a_push_query_keeps_its_place_until_its_client_has_the_response(server, api, topic):
+    """Otherwise one caller could fill all connections with responses that it never reads, and lock the others out."""
+    declare(api, topic)
+    query, client = {"sql": f"SELECT * FROM {topic} EMIT CHANGES LIMIT 0;"}, DeafClient(server)
+    assert [client.is_ok("/query-stream", query) for _ in range(66)] == [True] * 64 + [False] * 2
+    client.close()
+    until("the places are free again", lambda: api.call("/query-stream", query).status == 200)
+
+
 def test_more_rows_than_a_window_holds_are_each_acknowledged_and_written(api, topic):
     declare(api, topic)
     count = 30_000
@@ -99,20 +141,20 @@ def test_each_type_is_inserted_as_a_query_prints_it(api, topic):
     declare(api, topic, "k STRING KEY, b BOOLEAN, i INT, l BIGINT, d DOUBLE, e DECIMAL(5, 2), y BYTES, day DATE, t TIME, ts TIMESTAMP, "
                         "a ARRAY<INT>, m MAP<STRING, STRING>, s STRUCT<x INT, `y` STRING>, `low` INT, missing INT")
     row = {"k": "é\n", "B": True, "i": -2**31, "l": 2**63 - 1, "d": 0.1, "e": "123.4", "y": "AP8=", "day": "2024-02-29", "t": "23:59:01",
-           "ts": "2024-02-29T01:02:03.456", "a": [1, None], "m": {"Key": "v"}, "s": {"x": 1, "`y`": "z"}, '"low"': 7, "unknown": 1}
+           "ts": "2024-02-29T01:02:03.456", "a": [1, None], "m": {"Key": "v"}, "s": {"x": 1, "`y`": "z"}, '"low"': 7}
     assert insert(api, f"`{topic.upper()}`", [row]).json == [{"status": "ok", "seq": 0}]
     assert api.rows(f"SELECT * FROM {topic};") == [["é\n", True, -2**31, 2**63 - 1, 0.1, 123.4, "AP8=", "2024-02-29", "23:59:01",
                                                     "2024-02-29T01:02:03.456", [1, None], {"Key": "v"}, {"X": 1, "y": "z"}, 7, None]]
 
 
 def test_a_wrong_row_ends_the_inserts_after_the_rows_before_it(api, topic):
-    declare(api, topic, "k STRING PRIMARY KEY, n INT, e DECIMAL(3, 1)", "TABLE")
+    declare(api, topic, "k STRING PRIMARY KEY, n INT, e DECIMAL(3, 1), s STRUCT<x INT>", "TABLE")
     wrong = [{"k": "x", "n": 1.5}, {"k": "x", "n": 2**31}, {"k": "x", "n": "1"}, {"k": "x", "e": 0.25}, {"k": 1}, {"n": 1}, {"k": None},
-             {"k": "x", "K": "y"}, ["x"], {"k": "x" * 2**20}]
+             {"k": "x", "K": "y"}, ["x"], {"k": "x" * 2**20}, {"k": "x", "misspelled": 1}, {"k": "x", "s": {"y": 1}}]
     for n, row in enumerate(wrong):
         ok, failed = insert(api, topic, [{"k": str(n)}, row, {"k": "after"}]).json
         assert (ok["status"], failed["status"], failed["seq"], failed["error_code"]) == ("ok", "error", 1, 40000), row
-    assert api.rows(f"SELECT k FROM {topic} ORDER BY k;") == [[str(n)] for n in range(len(wrong))]
+    assert api.rows(f"SELECT k FROM {topic} ORDER BY k;") == sorted([str(n)] for n in range(len(wrong)))
     assert insert(api, topic, []).json == []
     assert [insert(api, target, []).code for target in ("other", "KSQL_PROCESSING_LOG", None)] == [40001, 40001, 40000]
 

@@ -64,6 +64,25 @@ def test_a_new_version_inherits_each_part_that_it_doesnt_name(api):
     assert api.register("s", THREE) == 4 and contract(api, "/schemas/ids/4") == first | {"ruleSet": {}}
 
 
+def test_a_registration_without_a_schema_keeps_the_indexes_of_the_messages(api):
+    """JavaScript's serializer doesn't count a map's entry, but it hasn't written this text. Paid must stay at 1, and Refunded at 2."""
+    api.register("s", """syntax = "proto3"; message Order {
+        repeated TagsEntry tags = 1;
+        message TagsEntry { option map_entry = true; string key = 1; string value = 2; }
+        message Paid { int32 cents = 1; }
+        message Refunded { int32 refund = 1; } }""", schemaType="PROTOBUF")
+    api.client.headers["Confluent-Client-Version"] = "javascript/1.3.0"
+    assert api.register("s", None, metadata=properties(owner="shop")) == 2
+    assert api.get("/schemas/ids/2")["schema"] == api.get("/schemas/ids/1")["schema"]
+
+
+def test_a_null_member_doesnt_make_a_setting_vanish(api):
+    """The member needsWeir marks the empty rule set that the registry writes for weir 0.3.0."""
+    api.put("/config", overrideRuleSet=rules(rule("r")) | {"needsWeir": None})
+    api.register("s", ONE)
+    assert contract(api, "/schemas/ids/1") == {"ruleSet": rules(rule("r"))}
+
+
 def test_settings_add_defaults_and_overrides(api):
     """They also reach a schema that the subject has without them. A subject with settings of its own gets none of the registry's."""
     api.register("s", ONE)

@@ -94,6 +94,7 @@ struct exchange {
 
     /* The schema in the request's body. */
     struct references references;
+    bool copies_latest;              /* the body has none, so it is that of the latest version */
     VECTOR(const char *) objections; /* why it isn't compatible */
     int n_comparisons;
 };

@@ -241,7 +241,7 @@ static void print_texts(struct exchange *x)
     struct parser p;
 
     parser_begin(&p, x);
-    if (!in->id) /* an import copies a stored text */
+    if (!in->id && !x->copies_latest) /* an import also copies a stored text */
         p.sender = (struct schema_sender){http_header(x->http, "Confluent-Client-Version"),
                                           in->normalize == NORMALIZE_YES};
     s = parse_request(&p, true).schema;
@@ -460,6 +460,7 @@ static void take_latest_schema(struct exchange *x)
         exchange_fail(x, SR_INVALID_SCHEMA, "The latest version of the subject can't be read");
         return;
     }
+    x->copies_latest = true;
     in->type = latest->type;
     in->text = arena_copy(w.arena, latest->text);
     in->references = references_text(&x->references, w.arena);

@@ -73,7 +73,7 @@ void settings_apply(struct arena *a, struct further_settings *all, const struct 
         const struct doc *d = doc_get(changes, SETTINGS[i].name);
 
         if (d)
-            all->v[i] = is_unset(d) || doc_get(d, GUARD) || value_problem(a, i, d) ? NULL : d;
+            all->v[i] = is_unset(d) || !is_unset(doc_get(d, GUARD)) || value_problem(a, i, d) ? NULL : d;
     }
 }
 

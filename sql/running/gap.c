@@ -29,6 +29,11 @@ struct input {
 
 #define add_loss(g, ...) (*vector_add((g)->arena, &(g)->losses) = arena_printf((g)->arena, __VA_ARGS__))
 
+static void add_to_hash(struct gap *g, struct slice bytes)
+{
+    g->hash = map_hash(g->hash, bytes);
+}
+
 /* ---- finding ---- */
 
 /* Sets a flag for each partition that no longer has the last record which the query has read there. */
@@ -70,15 +75,21 @@ static bool is_new_topic(const struct input *in, const bool *differs)
 static struct sql_position pass_partition(struct gap *g, const struct input *in, int i, bool differs)
 {
     const struct sql_position old = in->positions->v[i];
-    const int64_t next =
-        MAX(in->starts.v[i], differs ? MIN(old.next_offset, in->ends.v[i]) : old.next_offset);
+    const int64_t next = MAX(in->starts.v[i], MIN(old.next_offset, in->ends.v[i]));
 
+    if (differs || next < old.next_offset)
+        add_to_hash(g, SLICE(arena_printf(g->arena, "partition %d has changed", i)));
     if (differs)
         add_loss(g,
                  "partition %d of %s no longer has the record at offset %" PRId64 " that the query has read; "
                  "the topic may have been restored, or deleted and created again. The next offset to read "
                  "is %" PRId64,
                  i, in->topic, old.last_offset, next);
+    else if (next < old.next_offset)
+        add_loss(g,
+                 "partition %d of %s ends at offset %" PRId64 ", but the query stands at offset %" PRId64 "; "
+                 "the topic may have been restored",
+                 i, in->topic, next, old.next_offset);
     else if (next > old.next_offset)
         add_loss(g,
                  "the offsets %" PRId64 " to %" PRId64 " of partition %d of %s were deleted before the "
@@ -163,11 +174,11 @@ static bool identify_topic(struct sql_gap_check *c, int index, struct input *in,
 /* Invariant 1. It hashes texts, so that servers of any byte order agree. */
 static void add_to_name(struct gap *g, const struct input *in, struct uuid id)
 {
-    g->hash = map_hash(g->hash, in->is_new ? slice_of(id.b, sizeof(id.b)) : SLICE("same"));
+    add_to_hash(g, in->is_new ? slice_of(id.b, sizeof(id.b))
+                              : SLICE(arena_printf(g->arena, "%d partitions remain", in->behind.n)));
     for (int i = 0; i < in->positions->n; i++)
-        g->hash = map_hash(
-            g->hash, SLICE(arena_printf(g->arena, "%" PRId64 " %" PRIx64, in->positions->v[i].next_offset,
-                                        in->positions->v[i].last_hash)));
+        add_to_hash(g, SLICE(arena_printf(g->arena, "%" PRId64 " %" PRIx64, in->positions->v[i].next_offset,
+                                          in->positions->v[i].last_hash)));
 }
 
 /* Invariant 2. */

@@ -1,8 +1,8 @@
 /* A gap is input that a persistent query can no longer read: retention has deleted records before the query read them, or a topic no longer
  * has the records that the query has read. The query stops at a gap, until RESUME … ACCEPT GAP 'name' lets it go on with its state.
  *
- * 1. A gap's name is a hash of where the query stands, of which topics are new, and of the gaps that it has accepted before. So the name stays
- *    while retention makes the gap longer, and an accepted name never fits a later gap.
+ * 1. A gap's name is a hash of where the query stands, of which topics are new, of which partitions have changed or gone, and of the gaps that
+ *    it has accepted before. So the name stays while retention makes the gap longer, and it fits no other loss and no later gap.
  * 2. One transaction moves the positions, writes the gap to the processing log, and notes it in the store.
  * 3. No record counts twice. A position goes back only if its topic may be a new one, or to the end of a partition that has become shorter. */
 #pragma once

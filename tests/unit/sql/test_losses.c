@@ -202,6 +202,39 @@ TEST(sql_persistent, statement_accepts_only_its_own_gap)
     world_drop(w);
 }
 
+/* A statement for deleted records doesn't move a position back. */
+TEST(sql_persistent, statement_accepts_no_loss_of_another_kind)
+{
+    struct world *w = world_new(1, 10);
+
+    CHECK_STR(run(w, TOTALS), "");
+    add_orders(w, 4);
+    topic(w, "orders")->partitions.v[0].start = 6;
+
+    const char *file = accept_gap(w, TOTALS);
+
+    for (int i = 0; i < 3; i++)
+        restore_shorter_input(w);
+    CHECK_FAILS(w, file, "1 more such loss");
+    world_drop(w);
+}
+
+/* A partition may end before the query's position, and still have all that the query has read there. That is a gap, too. */
+TEST(sql_persistent, position_behind_the_end_is_a_gap)
+{
+    struct world *w = world_new(1, 10);
+
+    CHECK_STR(run(w, TOTALS), "");
+    topic(w, "orders")->partitions.v[1].end++; /* a transaction's marker */
+    CHECK_STR(run(w, TOTALS), "");
+    topic(w, "orders")->partitions.v[1].end--;
+    CHECK_STR(run(w, accept_gap(w, TOTALS)), "");
+    add_orders(w, 2);
+    CHECK_STR(run(w, TOTALS), "");
+    check_totals(w);
+    world_drop(w);
+}
+
 /* A query that meets the gap while it runs names the statement, too. */
 TEST(sql_persistent, running_query_names_its_gap)
 {

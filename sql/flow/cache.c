@@ -198,9 +198,9 @@ void sql_cache_release(struct sql_cache *c)
     c->pending.n = 0;
 }
 
-bool sql_cache_has_pending(const struct sql_cache *c)
+int sql_cache_count_pending(const struct sql_cache *c)
 {
-    return c->pending.n > 0;
+    return c->pending.n;
 }
 
 bool sql_cache_has_unsent(const struct sql_cache *c)
@@ -232,7 +232,7 @@ static void send_rows(struct sql_cache *c)
         struct sql_entry *entry = c->unsent.v[i];
 
         c->checksum += hash_row(sql_entry_key(entry), value_of(entry));
-        if (c->send && !c->has_failed && (entry->len || entry->was_in_topic))
+        if (c->send && !c->has_failed && (entry->len || entry->needs_tombstone))
             c->has_failed = !c->send(c, sql_entry_key(entry), value_of(entry), &c->error);
         entry->is_unsent = false;
         space_of(c, sql_entry_key(entry))->n_fleeting +=
@@ -262,6 +262,7 @@ static void write_space(struct sql_cache *c, struct sql_cached_space *space)
         sqlite3_reset(statement);
         entry->is_unwritten = false;
         entry->may_be_in_file = entry->len > 0;
+        entry->needs_tombstone |= entry->may_be_in_file;
         forget_if_deleted(c, entry);
     }
     vector_drop(c->heap, rows);
@@ -392,7 +393,7 @@ void sql_cache_set(struct sql_cache *c, struct sql_entry *entry, struct slice va
         c->checksum -= hash_row(sql_entry_key(entry), value_of(entry));
         *vector_add(c->heap, &c->unsent) = entry;
         entry->is_unsent = true;
-        entry->was_in_topic = entry->len > 0;
+        entry->needs_tombstone = entry->len > 0;
     }
     mark_unwritten(c, entry);
     copy_value(c, entry, value);

@@ -31,7 +31,8 @@ struct sql_entry {
     uint32_t len; /* of the value; 0: there is no such row */
     uint32_t key_len, hash;
     bool is_unsent : 1, is_unwritten : 1;
-    bool was_in_topic : 1; /* when it became unsent */
+    /* Of an unsent row: the topic has it, or the file has had it. The topic must be able to bring any such file up to date. */
+    bool needs_tombstone : 1;
     bool may_be_in_file : 1;
     bool is_pending : 1; /* `finish` is still to see it */
     bool is_used : 1;    /* again, since eviction last came by */
@@ -95,7 +96,7 @@ bool sql_cache_next(struct sql_cache *c, struct bytes *cursor, size_t prefix, st
 /* Has `finish` see an entry that was just set: once, before the row is sent or written, or at the next sql_cache_release(). */
 void sql_cache_defer(struct sql_cache *c, struct sql_entry *entry);
 void sql_cache_release(struct sql_cache *c);
-bool sql_cache_has_pending(const struct sql_cache *c);
+int sql_cache_count_pending(const struct sql_cache *c);
 
 bool sql_cache_has_unsent(const struct sql_cache *c);
 void sql_cache_send(struct sql_cache *c); /* an idle query calls it too, so that it gives up memory */

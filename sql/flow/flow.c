@@ -4,8 +4,6 @@
 #include "sql/types/result_size.h"
 #include <sys/param.h>
 
-enum { TABLE_FUNCTION_BYTES_MAX = 256 << 20 };
-
 /* ---- for all operators ---- */
 
 void sql_flow_report(struct sql_flow *f, struct slice place, const char *problem)
@@ -21,6 +19,11 @@ bool sql_flow_goes_on(struct sql_flow *f)
     if (!f->state.rows->has_failed && f->output->goes_on)
         f->state.rows->has_failed = !f->output->goes_on(f->output, &f->state.rows->error);
     return !f->state.rows->has_failed;
+}
+
+bool sql_flow_should_pause(struct sql_flow *f)
+{
+    return f->output->should_pause && f->output->should_pause(f->output);
 }
 
 bool sql_flow_evaluate(struct sql_flow *f, const struct sql_expression *x, const struct sql_value *row,
@@ -190,10 +193,12 @@ static void run_table_functions(struct sql_flow *f, const struct sql_change *c)
 {
     const struct sql_planned_calls *calls = &f->steps->table_functions;
     struct sql_value *lists = arena_alloc(&f->context->scratch, calls->n * sizeof *lists);
+    size_t stored_bytes = 0; /* the lists may share values in memory */
 
     for (int i = 0; i < calls->n; i++) {
         lists[i] = run_table_function(f, calls->v[i].compiled, c->values);
-        if (f->context->scratch.used > TABLE_FUNCTION_BYTES_MAX) {
+        stored_bytes += sql_value_size(&lists[i]);
+        if (MAX(f->context->scratch.used, stored_bytes) > SQL_JOB_BYTES_MAX) {
             sql_flow_report(f, calls->v[i].node->place,
                             "the row is left out, because the results of its table functions are too large");
             return;

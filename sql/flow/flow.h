@@ -23,6 +23,9 @@ struct sql_flow_output {
     bool (*should_pause)(struct sql_flow_output *o);
     /* Adds what the caller must know about the current row after a restart. The flow stores it with unfinished work. NULL: nothing. */
     void (*pack_cause)(struct sql_flow_output *o, struct bytes *out);
+    /* With this clock, the flow combines only as many groups as a flush can emit in about a second. NULL: any number. */
+    int64_t (*monotonic_ms)(struct sql_flow_output *o);
+    bool is_cautious; /* it combines only a few groups, however fast earlier ones were */
 };
 
 struct sql_flow;

@@ -8,6 +8,7 @@
 /* A state that is large leaves some room to the others, such as those of MAX and COUNT_DISTINCT. */
 enum { LARGE_STATE_BYTES = 20 * 1000, LARGE_GROUP_BYTES_MAX = SQL_STATE_BYTES_MAX - 5 * LARGE_STATE_BYTES };
 enum { COMBINED_MS = 100 }; /* the time between two commits of a query that has caught up */
+enum { RELEASE_MS = 1000, FIRST_PENDING_MAX = 16, PENDING_GROWTH_MAX = 16 };
 
 struct group {
     bool is_shown;
@@ -97,6 +98,21 @@ static void emit_entry(void *flow, struct sql_entry *entry)
         emit_group(flow, slice_of(entry->key, entry->key_len), slice_of(entry->value, entry->len), false);
 }
 
+/* A flush emits all pending groups without a pause. So only as many may be pending as can be emitted in RELEASE_MS, at the pace of the last
+ * ones that reached this limit. */
+static void limit_pending(struct sql_flow *f)
+{
+    const int64_t n = sql_cache_count_pending(f->state.rows);
+
+    if (n <= f->pending_max || !f->output->monotonic_ms)
+        return;
+    const int64_t began_ms = f->output->monotonic_ms(f->output);
+
+    sql_cache_release(f->state.rows);
+    f->pending_max = MIN(n * RELEASE_MS / MAX(f->output->monotonic_ms(f->output) - began_ms, 1),
+                         f->output->is_cautious ? FIRST_PENDING_MAX : n * PENDING_GROWTH_MAX);
+}
+
 static void announce(struct sql_flow *f, struct sql_entry *entry)
 {
     if (is_final(f))
@@ -105,6 +121,7 @@ static void announce(struct sql_flow *f, struct sql_entry *entry)
         emit_entry(f, entry);
     else
         sql_cache_defer(f->state.rows, entry);
+    limit_pending(f);
 }
 
 /* History must give the versions that a live query would have written, because a stream may be joined with them. All groups are emitted
@@ -113,7 +130,7 @@ static void limit_combining(struct sql_flow *f, int64_t timestamp)
 {
     f->pending_from_ms = MIN(f->pending_from_ms, timestamp);
     f->pending_to_ms = MAX(f->pending_to_ms, timestamp);
-    if (!sql_cache_has_pending(f->state.rows) ||
+    if (sql_cache_count_pending(f->state.rows) == 0 ||
         (uint64_t)f->pending_to_ms - (uint64_t)f->pending_from_ms >= COMBINED_MS) {
         sql_cache_release(f->state.rows);
         f->pending_from_ms = f->pending_to_ms = timestamp;
@@ -242,16 +259,31 @@ static bool evaluate_row(struct sql_flow *f, const struct sql_value *row)
     return true;
 }
 
+/* Adds the length of the terms, these, and the arguments. It stops once `out` has more than `bytes_max`. */
+static void pack_evaluated_row(const struct sql_flow *f, struct bytes *out, size_t bytes_max)
+{
+    sql_number_add(out, f->terms.len);
+    bytes_add(out, f->terms.p, f->terms.len);
+    for (int i = 0; i < f->steps->n_arguments && out->len <= bytes_max; i++)
+        sql_value_pack(out, &f->arguments[i]);
+}
+
+static void take_arguments(struct sql_flow *f, struct slice *packed, struct sql_value *arguments)
+{
+    for (int i = 0; i < f->steps->aggregates.n; i++) {
+        const struct sql_call *call = &f->steps->aggregates.v[i].compiled->call;
+        for (int k = 0; k < call->n_arguments; k++)
+            *arguments++ = sql_state_take_value(&f->state, packed, call->arguments[k].type);
+    }
+}
+
 /* ---- tables ---- */
 
-/* A contribution has the length of its terms, these, the arguments, and the refusals, which are added later. Null: it is too large. */
+/* A contribution has the evaluated row, and the refusals, which are added later. Null: it is too large. */
 static struct slice pack_contribution(struct sql_flow *f, struct slice key)
 {
     f->value.len = 0;
-    sql_number_add(&f->value, f->terms.len);
-    bytes_add(&f->value, f->terms.p, f->terms.len);
-    for (int i = 0; i < f->steps->n_arguments && f->value.len <= SQL_STATE_BYTES_MAX; i++)
-        sql_value_pack(&f->value, &f->arguments[i]);
+    pack_evaluated_row(f, &f->value, SQL_STATE_BYTES_MAX);
     return sql_flow_check_size(f, key.len + f->value.len + (size_t)f->steps->aggregates.n * SQL_NUMBER_BYTES)
                ? arena_copy(&f->context->scratch, bytes_slice(&f->value))
                : SLICE_NULL;
@@ -262,11 +294,7 @@ static bool retract_row(struct sql_flow *f, struct sql_entry *entry, struct slic
     struct sql_value *arguments =
         arena_alloc(&f->context->scratch, f->steps->n_arguments * sizeof *arguments);
 
-    for (int i = 0, n = 0; i < f->steps->aggregates.n; i++) {
-        const struct sql_call *call = &f->steps->aggregates.v[i].compiled->call;
-        for (int k = 0; k < call->n_arguments; k++)
-            arguments[n++] = sql_state_take_value(&f->state, &packed, call->arguments[k].type);
-    }
+    take_arguments(f, &packed, arguments);
     return update_group(
         f, entry,
         &(struct update){
@@ -311,24 +339,62 @@ static void replace_row(struct sql_flow *f, const struct sql_change *c)
 
 /* ---- windows ---- */
 
-static void add_to_windows(struct sql_flow *f, int64_t timestamp, int64_t stream_time)
+/* Adds the evaluated row to the window at *start and to later ones, until the output wants a pause. Returns whether windows remain. */
+static bool fill_windows(struct sql_flow *f, int64_t timestamp, int64_t *start)
 {
-    const struct sql_window *w = &f->steps->window;
-    int64_t first = MAX(timestamp - w->size_ms + w->advance_ms, 0) / w->advance_ms * w->advance_ms;
-    int64_t last_closed = stream_time - w->grace_ms - w->size_ms;
-
-    if (first <= last_closed)
-        f->output->late(f->output);
-    for (int64_t start = first; start <= timestamp && sql_flow_goes_on(f); start += w->advance_ms) {
-        if (start <= last_closed)
-            continue;
+    do {
         sql_key_begin(&f->key, SQL_SPACE_GROUP, 0);
-        sql_number_add(&f->key, start);
+        sql_number_add(&f->key, *start);
         bytes_add(&f->key, f->terms.p, f->terms.len);
         add_row(f, timestamp);
         f->fan_out++;
-        f->windows.first_ms = MIN(f->windows.first_ms, start);
+        f->windows.first_ms = MIN(f->windows.first_ms, *start);
+        *start += f->steps->window.advance_ms;
+    } while (*start <= timestamp && sql_flow_goes_on(f) && !sql_flow_should_pause(f));
+    return *start <= timestamp;
+}
+
+/* The job's number is the start of the next window. Its cursor is no key: it has the row's timestamp, and the evaluated row. */
+bool sql_grouping_step_hops(struct sql_flow *f, struct sql_job *job)
+{
+    struct slice packed = bytes_slice(&job->cursor);
+    const int64_t timestamp = sql_state_take_time(&f->state, &packed);
+    const struct slice terms = sql_state_take_slice(&f->state, &packed);
+
+    f->terms.len = 0;
+    bytes_add(&f->terms, terms.p, terms.len);
+    take_arguments(f, &packed, f->arguments);
+    return sql_state_check(&f->state, f->steps->window.kind == SQL_WINDOW_HOPPING &&
+                                          timestamp <= SQL_TIME_MAX && job->number <= timestamp &&
+                                          timestamp - job->number < f->steps->window.size_ms) &&
+           fill_windows(f, timestamp, &job->number);
+}
+
+/* Most rows are done before a pause is due, so only the others get a job. */
+static void add_to_windows(struct sql_flow *f, int64_t timestamp, int64_t stream_time)
+{
+    const struct sql_window *w = &f->steps->window;
+    int64_t start = MAX(timestamp - w->size_ms + w->advance_ms, 0) / w->advance_ms * w->advance_ms;
+    int64_t last_closed = stream_time - w->grace_ms - w->size_ms;
+
+    if (start <= last_closed) {
+        f->output->late(f->output);
+        start = (last_closed / w->advance_ms + 1) * w->advance_ms;
     }
+    if (start > timestamp || !fill_windows(f, timestamp, &start))
+        return;
+    f->value.len = 0;
+    sql_number_add(&f->value, timestamp);
+    pack_evaluated_row(f, &f->value, SQL_JOB_BYTES_MAX);
+    if (f->value.len > SQL_JOB_BYTES_MAX) {
+        while (sql_flow_goes_on(f) && fill_windows(f, timestamp, &start))
+            continue;
+        return;
+    }
+    struct sql_job *job = sql_work_add(f, SQL_JOB_FILL_WINDOWS, 0, NULL);
+
+    job->number = start;
+    bytes_add(&job->cursor, f->value.p, f->value.len);
 }
 
 struct session {
@@ -460,6 +526,7 @@ void sql_grouping_init(struct sql_flow *f)
     arena_init(&f->group_scratch, heap, SIZE_MAX);
     f->group_row = heap_alloc(heap, (n_slots + s->n_arguments) * sizeof *f->group_row);
     f->arguments = f->group_row + n_slots;
+    f->pending_max = FIRST_PENDING_MAX;
     f->state.rows->finish = emit_entry;
     f->state.rows->user = f;
     f->windows.space = s->window.kind == SQL_WINDOW_SESSION ? SQL_SPACE_SESSION_END : SQL_SPACE_GROUP;

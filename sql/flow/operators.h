@@ -44,6 +44,7 @@ struct sql_flow {
     struct arena group_scratch;
     struct bytes refusals; /* the numbers of the aggregates that have left out the latest row */
     int64_t pending_from_ms, pending_to_ms; /* the times of the rows whose changes are still to be emitted */
+    int64_t pending_max;
 };
 
 /* flow.c */
@@ -51,6 +52,7 @@ struct sql_flow {
 void sql_flow_forward(struct sql_flow *f, int join, const struct sql_change *c);
 void sql_flow_emit(struct sql_flow *f, const struct sql_change *c); /* through SELECT to the output */
 bool sql_flow_goes_on(struct sql_flow *f); /* false: it has failed, or is interrupted */
+bool sql_flow_should_pause(struct sql_flow *f);
 void sql_flow_report(struct sql_flow *f, struct slice place, const char *problem);
 /* A copy; NULL: a row of NULLs. */
 struct sql_value *sql_flow_new_row(struct sql_flow *f, const struct sql_value *from);
@@ -87,4 +89,4 @@ void sql_grouping_init(struct sql_flow *f);
 void sql_grouping_drop(struct sql_flow *f);
 void sql_grouping_push(struct sql_flow *f, const struct sql_change *c);
 void sql_grouping_expire(struct sql_flow *f);
-sql_step_fn sql_grouping_step_windows;
+sql_step_fn sql_grouping_step_windows, sql_grouping_step_hops;

@@ -26,6 +26,7 @@ static const struct kind {
     [SQL_JOB_MATCH_STREAM] = {sql_join_step_stream, STREAM_JOIN, .has_row = true, .has_cursor = true},
     [SQL_JOB_MATCH_INDEX] = {sql_join_step_index, ANY_JOIN, .has_row = true, .has_cursor = true},
     [SQL_JOB_TABLE_FUNCTIONS] = {sql_flow_step_table_functions, .has_row = true},
+    [SQL_JOB_FILL_WINDOWS] = {sql_grouping_step_hops},
 };
 
 /* ---- running ---- */
@@ -74,7 +75,7 @@ void sql_work_run(struct sql_flow *f)
         run_step(f, w->jobs.v[w->depth - 1]);
         while (w->depth > 0 && w->jobs.v[w->depth - 1]->is_done)
             arena_reset(&w->jobs.v[--w->depth]->scratch);
-        if (w->depth > 0 && f->output->should_pause && f->output->should_pause(f->output))
+        if (w->depth > 0 && sql_flow_should_pause(f))
             break;
     }
 }

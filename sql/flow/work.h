@@ -11,6 +11,8 @@
 #include "sql/flow/state.h"
 #include "sql/formats/codec.h"
 
+enum { SQL_JOB_BYTES_MAX = 256 << 20 }; /* of the values that a job computes and must store */
+
 /* These numbers are stored. */
 enum sql_job_kind {
     SQL_JOB_CLOCKS,
@@ -21,6 +23,7 @@ enum sql_job_kind {
     SQL_JOB_MATCH_STREAM,
     SQL_JOB_MATCH_INDEX,
     SQL_JOB_TABLE_FUNCTIONS,
+    SQL_JOB_FILL_WINDOWS,
     SQL_JOB_KINDS,
 };
 

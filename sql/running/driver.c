@@ -50,11 +50,14 @@ static bool goes_on(struct sql_flow_output *o, struct sql_error *e)
 
 /* ---- unfinished work ---- */
 
+static int64_t monotonic_ms(struct sql_flow_output *o)
+{
+    return sql_cluster_monotonic_ms(((struct sql_driver *)o)->runner->cluster);
+}
+
 static bool should_pause(struct sql_flow_output *o)
 {
-    struct sql_driver *d = (struct sql_driver *)o;
-
-    return sql_cluster_monotonic_ms(d->runner->cluster) >= d->pause_due_ms;
+    return monotonic_ms(o) >= ((struct sql_driver *)o)->pause_due_ms;
 }
 
 static void pack_cause(struct sql_flow_output *o, struct bytes *out)
@@ -126,6 +129,7 @@ bool sql_driver_open(struct sql_driver *d, struct sql_cache *rows, const struct 
     d->output.late = on_late;
     d->output.goes_on = goes_on;
     d->output.should_pause = d->works_in_parts ? should_pause : NULL;
+    d->output.monotonic_ms = d->works_in_parts ? monotonic_ms : NULL;
     d->output.pack_cause = pack_cause;
     d->output.wants_every_change |= d->runner->wants_every_change || (cache && strcmp(cache, "0") == 0);
     return (d->flow = sql_flow_new(d->plan, rows, &d->output, e)) && load_cause(d, rows, e) &&

@@ -20,7 +20,7 @@ static inline bool sql_problem_is_warning(enum sql_problem problem)
 }
 
 struct sql_driver {
-    /* The caller sets `output.change` and the next four fields, may set `output.wants_every_change`, and zeroes the others. */
+    /* The caller sets `output.change` and the next four fields, may set the flags of `output`, and zeroes the others. */
     struct sql_flow_output output;
     void (*problem)(struct sql_driver *d, enum sql_problem problem, const char *reason);
     const struct sql_runner *runner;

@@ -428,6 +428,8 @@ static struct run *new_run(struct sql_task *t)
 
     run->driver = (struct sql_driver){
         .output.change = on_change, .problem = on_problem, .runner = r, .works_in_parts = true};
+    /* The last run may have failed because fast groups were followed by slow ones. This run must get further. */
+    run->driver.output.is_cautious = t->store.was_owner;
     run->store = &t->store;
     arena_init(&run->arena, r->heap, SIZE_MAX);
     sql_context_init(&run->context, &run->arena, sql_cluster_wall_ms(r->cluster),
@@ -674,6 +676,7 @@ static bool commit(struct sql_task *t, struct sql_error *e)
                            e) ||
             !commit_transaction(t, e))
             return false;
+        run->driver.output.is_cautious = false;
         note_progress(t);
     } else if (now_ms(t) < run->owner_due_ms) {
         return true;

@@ -34,7 +34,8 @@ static bool send_row(struct sql_cache *c, struct slice key, struct slice value, 
 {
     uint8_t *row = &container_of(c, struct world, cache)->topic[number_of(key)];
 
-    CHECK(value.p || *row); /* no tombstone without a row */
+    /* No tombstone comes without a row, unless a scan may have put the row into the file. */
+    CHECK(value.p || *row || !c->spaces[key.p[0] - 'a'].is_complete);
     *row = value.p ? value.p[0] : 0;
     return true;
 }
@@ -150,6 +151,23 @@ static void put_all(struct world *w, int rows)
     for (int n = 0; n < rows; n++)
         put(w, n, 1);
     sql_cache_send(&w->cache);
+}
+
+/* A scan may write a row that is deleted before it is sent. The topic gets the tombstone, or it couldn't bring the file up to date. */
+TEST(sql_cache, row_that_only_the_file_had_gets_a_tombstone)
+{
+    struct world w;
+
+    start(&w);
+    for (int i = 0; i < SQL_SPACES; i++)
+        w.cache.spaces[i].is_complete = false;
+    put(&w, 1, 1);
+    check_next(&w, 0);
+    put(&w, 1, 0);
+    w.topic[1] = 1; /* as the file has it */
+    sql_cache_send(&w.cache);
+    CHECK_EQ(w.topic[1], 0);
+    stop(&w);
 }
 
 /* While the state fits into memory, no new row, scan or commit touches the file. That holds after a restart, too. */

@@ -80,9 +80,11 @@ static struct world *world_new(void)
     struct heap *heap = heap_new(false);
     struct world *w = heap_alloc(heap, sizeof *w);
 
-    *w = (struct world){.heap = heap,
-                        .resolver.resolve = resolve,
-                        .output = {see_change, see_problem, see_late, true, NULL, NULL, NULL}};
+    *w = (struct world){
+        .heap = heap,
+        .resolver.resolve = resolve,
+        .output = {
+            .change = see_change, .problem = see_problem, .late = see_late, .wants_every_change = true}};
     arena_init(&w->arena, heap, SIZE_MAX);
     bytes_init(&w->seen, heap);
     sql_context_init(&w->context, &w->arena, NOW_MS, 1);
@@ -382,6 +384,13 @@ static const struct example NESTED[] = {
      "S:1,1,x@1", NULL},
     {"foreign_key_and_groups", "SELECT t2.w, COUNT(*) FROM t LEFT JOIN t2 ON t.v = t2.k GROUP BY t2.w",
      "T:1,1@1", NULL},
+    {"hops_with_arguments",
+     "SELECT k, COUNT(*), COUNT(NULL), AVG(v), TOPK(v, 2), LATEST_BY_OFFSET(w, 2, false), CORRELATION(v, 1.5 "
+     "* k), "
+     "TOPK(v, w, 2), HISTOGRAM(w), COLLECT_SET(MAP(w := v)) FROM s "
+     "WINDOW HOPPING (SIZE 20 MILLISECONDS, ADVANCE BY 3 MILLISECONDS, GRACE PERIOD 20 MILLISECONDS) GROUP "
+     "BY k",
+     "S:1,1,x@1", NULL},
     {"windowed_streams", "SELECT w.k, w2.v FROM w LEFT JOIN w2 WITHIN 5 MILLISECONDS " GRACE " ON w.k = w2.k",
      "W:1,1@1", NULL},
 };
@@ -438,6 +447,9 @@ static const struct fan_out {
      " 1,1,_@1 2,2,_@2"},
     {"windows", TUMBLING " EMIT FINAL", "S:1,0@1 S:2,0@2", "S:1,0@99", " 1,1@1[0,10]",
      " 1,1@1[0,10] 2,1@2[0,10]"},
+    {"hops",
+     "SELECT k, SUM(v) FROM s WINDOW HOPPING (SIZE 3 MILLISECONDS, ADVANCE BY 1 MILLISECONDS) GROUP BY k", "",
+     "S:1,7@5", " 1,7@5[3,6] 1,7@5[4,7]", " 1,7@5[3,6] 1,7@5[4,7] 1,7@5[5,8]"},
     {"sessions", SESSION " EMIT FINAL", "S:1,0@1 S:2,0@2", "S:1,0@99", " 1,1@1[1,1]",
      " 1,1@1[1,1] 2,1@2[2,2]"},
     {"table_functions", "SELECT k, EXPLODE(ARRAY[v, 7]) FROM s", "", "S:1,2@1", " 1,2@1", " 1,2@1 1,7@1"},
@@ -473,6 +485,27 @@ TEST_EACH(sql_flow, survives_damaged_work, FAN_OUTS)
     }
 }
 
+static int64_t stand_still(struct sql_flow_output *o)
+{
+    return 0;
+}
+
+static const bool IS_CAUTIOUS[] = {false, true};
+
+/* Fast groups let a flow combine more of them. A cautious flow leaves only a few to the flush, because the next ones may be slow. */
+TEST_EACH(sql_flow, pace_decides_how_many_groups_are_combined, IS_CAUTIOUS)
+{
+    struct world *w = start("SELECT k, COUNT(*) FROM s GROUP BY k");
+
+    w->output.wants_every_change = false;
+    w->output.monotonic_ms = stand_still;
+    w->output.is_cautious = *row;
+    for (int i = 0; i < 1000; i++)
+        CHECK(push(w, SLICE(arena_printf(&w->arena, "S:%d,0@1", i))));
+    CHECK(*row ? sql_cache_count_pending(&w->rows) <= 16 : sql_cache_count_pending(&w->rows) > 500);
+    world_drop(w);
+}
+
 /* Unfinished work may be larger than a record of the state's topic. */
 TEST(sql_flow, large_work_is_stored_in_pieces)
 {
@@ -485,6 +518,26 @@ TEST(sql_flow, large_work_is_stored_in_pieces)
     CHECK_STR(arena_str(&w->arena, bytes_slice(&w->seen)), " 1,700000@1 1,800000@1");
     CHECK_STR(ask_state(w, DUMP_STATE), "");
     world_drop(w);
+}
+
+/* Table functions may share a value in memory, but unfinished work has a copy for each. So each counts towards the limit. */
+TEST(sql_flow, shared_results_of_table_functions_are_limited)
+{
+    enum { BYTES = 900 * 1000 };
+    struct bytes query = {.heap = heap_new(false)};
+
+    bytes_printf(&query, "SELECT k");
+    for (int i = 0; i < 400; i++)
+        bytes_printf(&query, ", LEN(EXPLODE(ARRAY[w, '%d']))", i);
+    bytes_printf(&query, " FROM s");
+
+    struct world *w = start((const char *)query.p);
+    const char *text = memset(arena_alloc(&w->arena, BYTES + 1), 'x', BYTES);
+
+    CHECK_STR(play(w, arena_printf(&w->arena, "S:1,2,%s@1", text)), "problem");
+    world_drop(w);
+    bytes_drop(&query);
+    heap_drop(query.heap);
 }
 
 /* The bytes of unfinished work are those of version 1. */

@@ -171,6 +171,29 @@ TEST(sql_persistent, record_is_committed_in_parts)
     world_drop(w);
 }
 
+static const struct slow_groups {
+    const char *query;
+    int n_orders;
+    const char *expected;
+} SLOW_GROUPS[] = {
+    {"CREATE TABLE a AS SELECT id, count(*) AS n FROM orders WINDOW TUMBLING (SIZE 1 DAY) GROUP BY id", 200,
+     "200|200"},
+    {"CREATE TABLE a AS SELECT id, count(*) AS n FROM orders "
+     "WINDOW HOPPING (SIZE 200 SECONDS, ADVANCE BY 1 SECOND) GROUP BY id",
+     2, "400|400"},
+};
+
+/* The groups that many records have changed, or the windows of one, may take longer than a transaction may. */
+TEST_EACH(sql_persistent, slow_groups_are_committed_in_parts, SLOW_GROUPS)
+{
+    struct world *w = world_new(1, row->n_orders);
+
+    w->send_ms = 1000;
+    CHECK_STR(run(w, row->query), "");
+    CHECK_STR(run(w, "SELECT count(*), sum(n) FROM a"), row->expected);
+    world_drop(w);
+}
+
 /* At whichever call the process ends, each part comes once, and has the partition, time and headers of its record. The record itself
  * needn't exist any more. */
 TEST(sql_persistent, parts_are_exact_after_a_crash_at_any_call)

@@ -230,7 +230,8 @@ static bool encode_json_row(struct insert *in, const struct sql_source *target, 
             return sql_fail(r->e, "the column %s is named twice", column.name);
         *vector_add(a, &slots) = slot;
         if (!sql_json_value(a, &row->v[i], column.type, &values[slot]))
-            return sql_fail(r->e, "the value of %s is no %s", column.name, sql_type_text(a, column.type));
+            return sql_fail(r->e, "the value of %s doesn't fit the type %s exactly", column.name,
+                            sql_type_text(a, column.type));
     }
     return check_key_is_named(r, target, &slots) && encode_values(in, target, encoder, values);
 }

@@ -1,5 +1,7 @@
 #include "sql/statements/json_row.h"
 #include "base/crypto/crypto.h"
+#include "base/text/text.h"
+#include "sql/types/calendar.h"
 #include "sql/types/decimal.h"
 #include <ctype.h>
 
@@ -29,6 +31,31 @@ static bool cast_text(struct arena *a, struct slice text, const struct sql_type 
                           &(struct sql_error){0});
 }
 
+/* CAST would drop the parts of a millisecond, and a DATE's time of day. */
+static bool is_exact_time(struct slice text, enum sql_kind kind)
+{
+    struct slice fraction = text, seconds;
+    int64_t ms;
+
+    (void)slice_cut(&fraction, '.', &seconds);
+    for (size_t i = 0; i < fraction.len && isdigit(fraction.p[i]); i++)
+        if (i >= strlen("999") && fraction.p[i] != '0')
+            return false;
+    return kind != SQL_DATE || (sql_timestamp_parse(slice_trim(text), &ms) && sql_timestamp_time(ms) == 0);
+}
+
+/* A fraction such as 0.1 has no exact DOUBLE. An integer must have one, or be the text of one, as JavaScript prints large doubles. */
+static bool is_exact_double(struct slice text, double real)
+{
+    struct sql_value given, printed;
+
+    if (memchr(text.p, '.', text.len) || memchr(text.p, 'e', text.len) || memchr(text.p, 'E', text.len) ||
+        !sql_decimal_parse(slice_trim(text), 0, SQL_ROUND_EXACT, &given))
+        return true;
+    return (__int128)real == given.unscaled || (sql_decimal_from_double(real, 0, SQL_ROUND_EXACT, &printed) &&
+                                                printed.unscaled == given.unscaled);
+}
+
 /* Java's client sends a DECIMAL as a string. */
 static bool read_string(struct arena *a, struct slice text, const struct sql_type *type,
                         struct sql_value *out)
@@ -43,10 +70,11 @@ static bool read_string(struct arena *a, struct slice text, const struct sql_typ
     case SQL_DECIMAL:
         return read_decimal(text, type, out);
     case SQL_DOUBLE: /* NaN and Infinity have no other form */
+        return cast_text(a, text, type, out) && is_exact_double(text, out->real);
     case SQL_DATE:
     case SQL_TIME:
     case SQL_TIMESTAMP:
-        return cast_text(a, text, type, out);
+        return cast_text(a, text, type, out) && is_exact_time(text, type->kind);
     default:
         return false;
     }
@@ -62,7 +90,7 @@ static bool read_number(const struct doc *given, const struct sql_type *type, st
     case SQL_TIMESTAMP:
         return doc_int(given, INT64_MIN, INT64_MAX, &out->integer);
     case SQL_DOUBLE:
-        return sql_double_parse(given->text, &out->real);
+        return sql_double_parse(given->text, &out->real) && is_exact_double(given->text, out->real);
     case SQL_DECIMAL:
         return read_decimal(given->text, type, out);
     default:

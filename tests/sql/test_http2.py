@@ -147,6 +147,16 @@ def test_each_type_is_inserted_as_a_query_prints_it(api, topic):
                                                     "2024-02-29T01:02:03.456", [1, None], {"Key": "v"}, {"X": 1, "y": "z"}, 7, None]]
 
 
+def test_a_value_that_would_lose_digits_is_refused(api, topic):
+    """Zeros are no loss, and neither are the digits with which JavaScript prints 2**60."""
+    declare(api, topic, "d DOUBLE, day DATE, t TIME, ts TIMESTAMP")
+    for row in ({"d": 2**53 + 1}, {"d": str(2**53 + 1)}, {"day": "2024-02-29T10:00"}, {"t": "10:00:00.0005"},
+                {"ts": "2024-02-29T01:02:03.456789Z"}):
+        assert "exactly" in insert(api, topic, [row]).json[0].get("message", ""), row
+    exact = [{"d": 2**60, "day": "2024-02-29T00:00Z", "t": "10:00:00.5000"}, {"d": 1152921504606847000, "ts": "2024-02-29T01:02:03.456000+01:00"}]
+    assert [line["status"] for line in insert(api, topic, exact).json] == ["ok", "ok"]
+
+
 def test_a_wrong_row_ends_the_inserts_after_the_rows_before_it(api, topic):
     declare(api, topic, "k STRING PRIMARY KEY, n INT, e DECIMAL(3, 1), s STRUCT<x INT>", "TABLE")
     wrong = [{"k": "x", "n": 1.5}, {"k": "x", "n": 2**31}, {"k": "x", "n": "1"}, {"k": "x", "e": 0.25}, {"k": 1}, {"n": 1}, {"k": None},

@@ -64,6 +64,15 @@ def test_a_new_version_inherits_each_part_that_it_doesnt_name(api):
     assert api.register("s", THREE) == 4 and contract(api, "/schemas/ids/4") == first | {"ruleSet": {}}
 
 
+def test_rules_come_back_only_with_a_version(api):
+    """As in Confluent's registry, the same schema with the same rules is else found among the older versions."""
+    ruled = {"ruleSet": rules(rule("r"))}
+    assert [api.register("s", ONE, **more) for more in (ruled, {"ruleSet": {}}, ruled)] == [1, 2, 1]
+    assert contract(api, "/subjects/s/versions/latest") == {"ruleSet": {}}
+    assert api.post("/subjects/s/versions", ONE, version=-1, **ruled)["version"] == 3
+    assert contract(api, "/subjects/s/versions/latest")["ruleSet"] == ruled["ruleSet"]
+
+
 def test_a_registration_without_a_schema_keeps_the_indexes_of_the_messages(api):
     """JavaScript's serializer doesn't count a map's entry, but it hasn't written this text. Paid must stay at 1, and Refunded at 2."""
     api.register("s", """syntax = "proto3"; message Order {

@@ -4,6 +4,7 @@
  * Each producer leaves its id in the partitions that it writes to, for a day. So a writer without transactions is kept after it is closed,
  * if it has no error and no record under way, and the next sql_writer_open() for the same payer takes it again, on any thread. */
 #include "base/containers/list.h"
+#include "base/text/text.h"
 #include "tools/console/program/sql_cluster.h"
 #include <pthread.h>
 
@@ -26,6 +27,7 @@ struct sql_writer {
     bool in_transaction;
     uintptr_t n_sent; /* numbers the records, so that the delivery report of the last one is recognized */
     struct sql_offset last_written;
+    bool has_sent_null_key;
     bool has_failed;
     struct sql_error failure; /* the first lasting error, or else the first error */
     bool is_reusable;
@@ -43,8 +45,6 @@ static const char *describe_lasting_error(rd_kafka_resp_err_t err, const char *t
     case RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE:
     case RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE:
         return "a record is too large; raise the topic's max.message.bytes with `weir configs`";
-    case RD_KAFKA_RESP_ERR_INVALID_RECORD:
-        return "the broker refuses a record; a compacted topic needs a key in each record";
     case RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED:
     case RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED:
         return console_acl_advice(err);
@@ -54,6 +54,7 @@ static const char *describe_lasting_error(rd_kafka_resp_err_t err, const char *t
         return "no ACL lets this user read as the group of that name";
     case RD_KAFKA_RESP_ERR_TOPIC_DELETION_DISABLED:
     case RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION:
+    case RD_KAFKA_RESP_ERR_INVALID_RECORD:
     case RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP:
     case RD_KAFKA_RESP_ERR_INVALID_PARTITIONS:
     case RD_KAFKA_RESP_ERR_INVALID_REPLICATION_FACTOR:
@@ -80,14 +81,35 @@ bool sql_fail_request(struct sql_cluster *c, struct sql_error *e, const char *ac
     return false;
 }
 
+/* librdkafka doesn't pass the broker's reason on, and fails the whole batch. So this names the topic's rules that a record can have broken. */
+static const char *explain_refusal(struct sql_writer *w, struct arena *a, const char *topic)
+{
+    struct properties settings;
+    const char *text = "the broker refuses a record";
+
+    if (!sql_cluster_topic_settings(w->cluster, topic, a, &settings, &(struct sql_error){0}))
+        return arena_printf(a, "%s, perhaps because the topic validates schemas%s", text,
+                            w->has_sent_null_key ? ", or is compacted and needs a key" : "");
+    if (w->has_sent_null_key && strstr(properties_get(&settings, "cleanup.policy") ?: "", "compact"))
+        text = arena_printf(a, "%s; a compacted topic needs a key in each record", text);
+    for (int i = 0; i < 2; i++) {
+        const char *part = i ? "value" : "key",
+                   *name = arena_printf(a, "confluent.%s.schema.validation", part);
+
+        if (slice_is_true(SLICE(properties_get(&settings, name) ?: "")))
+            text = arena_printf(a, "%s; with %s=true, each %s needs the id of a schema of the subject %s-%s",
+                                text, name, part, topic, part);
+    }
+    return text;
+}
+
 static void record_failure(struct sql_writer *w, const char *action, const char *name,
-                           rd_kafka_resp_err_t err)
+                           rd_kafka_resp_err_t err, const char *text)
 {
     const rd_kafka_resp_err_t fatal = rd_kafka_fatal_error(w->producer, NULL, 0);
     struct sql_error e;
 
-    err = fatal ? fatal : err;
-    sql_fail_request(w->cluster, &e, action, name, err, NULL);
+    sql_fail_request(w->cluster, &e, action, name, fatal ?: err, fatal ? NULL : text);
     if (!w->has_failed || (w->failure.retriable && !e.retriable))
         w->failure = e;
     w->has_failed = true;
@@ -107,7 +129,7 @@ static bool check_transaction(struct sql_writer *w, rd_kafka_error_t *error, str
 {
     if (error) {
         rd_kafka_poll(w->producer, 0); /* a record's error says more */
-        record_failure(w, "write a transaction as", w->transactional_id, rd_kafka_error_code(error));
+        record_failure(w, "write a transaction as", w->transactional_id, rd_kafka_error_code(error), NULL);
         rd_kafka_error_destroy(error);
     }
     return check_writer(w, e);
@@ -191,6 +213,7 @@ static void keep_idle_writer(struct sql_writer *w)
 
     forget_topics(w);
     w->cluster = NULL;
+    w->has_sent_null_key = false;
     w->idle_since_us = console_now_us();
     pthread_mutex_lock(&idle->lock);
     list_add_first(&idle->writers, &w->link);
@@ -226,12 +249,24 @@ int32_t sql_partition_of_key(struct slice key, int32_t partitions)
     return rd_kafka_msg_partitioner_murmur2(NULL, key.p, key.len, partitions, NULL, NULL);
 }
 
+/* Only the first lasting error is shown, so only that one is explained. */
+static void record_undelivered(struct sql_writer *w, const char *topic, rd_kafka_resp_err_t err)
+{
+    const bool needs_reason =
+        err == RD_KAFKA_RESP_ERR_INVALID_RECORD && (!w->has_failed || w->failure.retriable);
+    struct arena a;
+
+    arena_init(&a, w->heap, SIZE_MAX);
+    record_failure(w, "write to the topic", topic, err, needs_reason ? explain_refusal(w, &a, topic) : NULL);
+    arena_drop(&a);
+}
+
 static void on_delivery(rd_kafka_t *producer, const rd_kafka_message_t *m, void *opaque)
 {
     struct sql_writer *w = opaque;
 
     if (m->err)
-        record_failure(w, "write to the topic", rd_kafka_topic_name(m->rkt), m->err);
+        record_undelivered(w, rd_kafka_topic_name(m->rkt), m->err);
     else if ((uintptr_t)m->_private == w->n_sent)
         w->last_written = (struct sql_offset){m->partition, m->offset};
 }
@@ -338,13 +373,14 @@ bool sql_writer_send(struct sql_writer *w, const char *topic, const struct sql_r
     if (!begin_transaction(w, e))
         return false;
     look_up_topic(w, topic);
+    w->has_sent_null_key |= !record->key.p;
     if (++w->n_sent % POLL_RECORDS == 0 || !w->transactional_id)
         rd_kafka_poll(w->producer, 0); /* frees acknowledged records, and notices errors */
     while ((err = produce(w, topic, record)) == RD_KAFKA_RESP_ERR__QUEUE_FULL && should_wait(w, began_us))
         rd_kafka_poll(w->producer, SLICE_MS);
     if (err) {
         rd_kafka_poll(w->producer, 0); /* an earlier record's error may be the cause */
-        record_failure(w, "write to the topic", topic, err);
+        record_failure(w, "write to the topic", topic, err, NULL);
     }
     return check_writer(w, e);
 }
@@ -359,7 +395,7 @@ bool sql_writer_commit(struct sql_writer *w, struct sql_error *e)
     }
     while (rd_kafka_flush(w->producer, SLICE_MS) && !w->has_failed)
         if (!should_wait(w, began_us))
-            record_failure(w, "write to", "the cluster", RD_KAFKA_RESP_ERR__TIMED_OUT);
+            record_failure(w, "write to", "the cluster", RD_KAFKA_RESP_ERR__TIMED_OUT, NULL);
     return check_writer(w, e);
 }
 

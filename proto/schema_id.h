@@ -37,6 +37,14 @@ static inline struct schema_id schema_id_read(struct slice bytes, bool is_header
     return id;
 }
 
+/* Whoever encodes a key or a value owns its header. A header from elsewhere would make readers decode the new bytes with the schema of
+ * other bytes. So it may be passed on only with a key or a value that is copied as it is. */
+static inline bool schema_header_is_stale(struct slice name, bool copies_key, bool copies_value)
+{
+    return (!copies_key && slice_eq(name, SLICE(KEY_SCHEMA_HEADER))) ||
+           (!copies_value && slice_eq(name, SLICE(VALUE_SCHEMA_HEADER)));
+}
+
 /* A GUID's text has hexadecimal digits in five groups, as in 1c3bd0a2-77f1-09e4-5a6b-00c2d94e81f3. It ends with a NUL. */
 void guid_text(struct uuid guid, char text[GUID_TEXT_LEN + 1]);
 bool guid_parse(struct slice text, struct uuid *out);

@@ -529,3 +529,37 @@ bool sql_encode(struct sql_encoder *w, const struct sql_change *change, struct s
     }
     return find_time(c, change->values, change->is_tombstone, &out->timestamp, e);
 }
+
+bool sql_has_schema_header(const struct sql_record *r)
+{
+    for (int i = 0; i < r->n_headers; i++)
+        if (schema_header_is_stale(r->headers[i].name, false, false))
+            return true;
+    return false;
+}
+
+void sql_drop_stale_headers(struct arena *a, struct sql_record *r, bool copies_key, bool copies_value)
+{
+    VECTOR(struct sql_header) kept = {0};
+
+    if (!sql_has_schema_header(r))
+        return;
+    for (int i = 0; i < r->n_headers; i++)
+        if (!schema_header_is_stale(r->headers[i].name, copies_key, copies_value))
+            *vector_add(a, &kept) = r->headers[i];
+    r->headers = kept.v;
+    r->n_headers = kept.n;
+}
+
+static bool is_copy(const struct side *p, struct slice written, struct slice read)
+{
+    return p->serde->kind == SQL_SERDE_KAFKA && written.p && read.p && slice_eq(written, read);
+}
+
+void sql_encoder_pass_headers(struct sql_encoder *w, const struct sql_record *cause, struct sql_record *out)
+{
+    out->headers = cause->headers;
+    out->n_headers = cause->n_headers;
+    sql_drop_stale_headers(&w->scratch, out, is_copy(&w->codec.key, out->key, cause->key),
+                           is_copy(&w->codec.value, out->value, cause->value));
+}

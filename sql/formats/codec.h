@@ -16,6 +16,11 @@ void sql_decoder_drop(struct sql_decoder *d); /* NULL is fine */
 bool sql_decode(struct sql_decoder *d, const struct sql_record *record, struct arena *a,
                 struct sql_value *row, bool *is_tombstone, struct sql_error *e);
 
+/* The record's key as it is, or as it would be with its schema's id in front if a header names that schema. So a key stays the same when
+ * its producer moves the id into a header. Fails only if the registry does. */
+bool sql_key_with_id(struct sql_cluster *c, struct arena *a, const struct sql_record *r, struct slice *out,
+                     struct sql_error *e);
+
 /* Columns that come from a sample or a subject may lack fields of a record. A query misses such a field if it has a star for the source, or
  * takes the STRUCT around the field as a whole. Columns that a user has declared leave fields out on purpose. */
 struct sql_unknown_field {
@@ -47,3 +52,10 @@ void sql_encoder_drop(struct sql_encoder *w); /* NULL is fine */
 /* The record is valid until the next call. Its partition is -1, and its timestamp follows the TIMESTAMP property. */
 bool sql_encode(struct sql_encoder *w, const struct sql_change *change, struct sql_record *out,
                 struct sql_error *e);
+/* Gives the record of the last sql_encode() the headers of the record that has caused it. A key or a value counts as copied if it has the
+ * format KAFKA, and the same bytes in both records. */
+void sql_encoder_pass_headers(struct sql_encoder *w, const struct sql_record *cause, struct sql_record *out);
+/* Leaves out the headers that schema_header_is_stale() names. */
+void sql_drop_stale_headers(struct arena *a, struct sql_record *r, bool copies_key, bool copies_value);
+/* Whether the result of sql_encoder_pass_headers() can depend on the key and the value of this cause. */
+bool sql_has_schema_header(const struct sql_record *r);

@@ -25,6 +25,24 @@ bool sql_frame_find_number(struct sql_cluster *c, struct schema_frame *frame, st
     return true;
 }
 
+bool sql_key_with_id(struct sql_cluster *c, struct arena *a, const struct sql_record *r, struct slice *out,
+                     struct sql_error *e)
+{
+    struct schema_frame frame = sql_frame_read(a, r, SQL_IN_KEY, r->key);
+    struct bytes key = {.heap = a->heap};
+
+    *out = r->key;
+    if (!sql_frame_find_number(c, &frame, e))
+        return !e->retriable && !e->interrupted;
+    if (!frame.id.number)
+        return true;
+    schema_frame_add(&key, frame.id.number);
+    bytes_add(&key, frame.payload.p, frame.payload.len);
+    *out = arena_copy(a, bytes_slice(&key));
+    bytes_drop(&key);
+    return true;
+}
+
 bool sql_schema_find(struct sql_cluster *c, struct arena *a, const struct sql_source *source,
                      enum sql_column_part part, struct sql_schema *out, struct sql_error *e)
 {

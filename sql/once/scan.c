@@ -461,6 +461,21 @@ static bool wants_key(const struct scan *s, struct slice key)
            (s->keys.n > 0 && bsearch(&key, s->keys.v, (size_t)s->keys.n, sizeof(key), compare_keys));
 }
 
+/* Puts it into the step's `key`. */
+static bool pack_key(struct scan *s, struct sql_record record)
+{
+    struct once_query *q = s->step.query;
+    struct slice key = record.key;
+    struct sql_error e;
+
+    if (s->source->is_undeclared && sql_has_schema_header(&record) &&
+        !sql_key_with_id(q->o->cluster, &s->step.values, &record, &key, &e))
+        return once_database_fail(&q->database, &e);
+    record.key = key;
+    once_latest_key(&s->step.key, s->source, &record, row_of(s));
+    return true;
+}
+
 static void store_record(struct scan *s, const struct sql_record *record, bool *is_counted)
 {
     struct once_query *q = s->step.query;
@@ -470,8 +485,7 @@ static void store_record(struct scan *s, const struct sql_record *record, bool *
         return;
     enum once_decoded decoded = decode_record(s, record, is_counted);
     if (s->source->is_table && (decoded == ONCE_ROW || decoded == ONCE_TOMBSTONE)) {
-        once_latest_key(&s->step.key, s->source, record, row_of(s));
-        if (wants_key(s, bytes_slice(&s->step.key)))
+        if (pack_key(s, *record) && wants_key(s, bytes_slice(&s->step.key)))
             once_latest_put(&s->latest, bytes_slice(&s->step.key), record,
                             decoded == ONCE_ROW ? once_pack_slots(q, &s->needed) : SLICE_NULL);
     } else if (decoded == ONCE_ROW) {

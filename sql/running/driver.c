@@ -2,7 +2,8 @@
  *
  * With unfinished work, the flow stores what its results and the processing log need of the record that has caused it. These are numbers
  * of 8 bytes: the input, the partition, the offset, whether the headers are unreadable, and their count. Then follow the name and the value of
- * each header, each with its length first, or -1 for null. The version is that of the work. */
+ * each header, each with its length first, or -1 for null. If a header names a schema, the key and the value follow in the same form.
+ * The version is that of the work. */
 #include "sql/running/driver.h"
 #include "base/check.h"
 #include "sql/flow/state.h"
@@ -75,6 +76,10 @@ static void pack_cause(struct sql_flow_output *o, struct bytes *out)
         sql_slice_add(out, cause->record->headers[i].name);
         sql_slice_add(out, cause->record->headers[i].value);
     }
+    if (sql_has_schema_header(cause->record)) {
+        sql_slice_add(out, cause->record->key);
+        sql_slice_add(out, cause->record->value);
+    }
 }
 
 static bool load_cause(struct sql_driver *d, struct sql_cache *rows, struct sql_error *e)
@@ -100,6 +105,10 @@ static bool load_cause(struct sql_driver *d, struct sql_cache *rows, struct sql_
         headers[i].value = sql_state_take_slice(&s, &rest);
     }
     record->headers = headers;
+    if (sql_has_schema_header(record)) {
+        record->key = sql_state_take_slice(&s, &rest);
+        record->value = sql_state_take_slice(&s, &rest);
+    }
     d->stored_cause = (struct sql_merged){
         .arrival.input = input, .topic = d->plan->inputs.v[input].source->topic, .record = record};
     d->current = &d->stored_cause;

@@ -161,8 +161,7 @@ bool sql_sink_write(struct sql_sink *s, struct sql_writer *writer, const struct 
         return true;
     }
     if (cause && !s->source->is_table) { /* a group's row comes from many records */
-        record.headers = cause->record->headers;
-        record.n_headers = cause->record->n_headers;
+        sql_encoder_pass_headers(s->encoder, cause->record, &record);
         if (cause->record->has_unreadable_headers)
             sql_driver_add_problem(
                 s->driver, SQL_PROBLEM_EXPRESSION,

@@ -307,6 +307,14 @@ static bool take_headers(struct arena *a, const struct sql_value *given, struct 
                        "'value')], with STRING or BYTES");
 }
 
+static bool has_bytes_in(const struct insert *in, const struct sql_value *values, const char *name)
+{
+    for (int i = 0; i < in->fields.n; i++)
+        if (strcasecmp(in->fields.v[i].name, name) == 0)
+            return values[i].kind == SQL_BYTES;
+    return false;
+}
+
 static bool add_plain_row(struct insert *in, const struct sql_value *values, struct sql_error *e)
 {
     struct sql_record record = {.partition = -1, .timestamp = -1};
@@ -338,6 +346,9 @@ static bool add_plain_row(struct insert *in, const struct sql_value *values, str
             "name either ROWVAL, which is the whole value and NULL for a tombstone, or fields of the value");
     if (!has_value)
         record.value = bytes_slice(&object);
+    if (in->run->statement->query) /* VALUES has only the headers that the user has spelled out */
+        sql_drop_stale_headers(in->run->arena, &record, has_bytes_in(in, values, "ROWKEY"),
+                               has_bytes_in(in, values, "ROWVAL"));
     ok = ok && add_record(in, record, e);
     bytes_drop(&object);
     return ok;

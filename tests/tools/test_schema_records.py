@@ -71,6 +71,28 @@ def test_a_header_may_name_a_records_schema(node):
         assert (row["name"], json.loads(row["text"])) == ("Zoë", sample["value"])
 
 
+def test_produce_passes_no_schema_header_on_with_a_value_that_it_encodes(node):
+    """Readers would believe the header."""
+    create_topic(node, "t", [])
+    register(node, "t-value", user(NAME))
+    for flags in [], ["--raw"]:
+        node.weir("produce t --reader-property=parse.headers=true", *flags, input='__value_schema_id:x,trace:7\t{"name": "Ada"}')
+    names = query(node, "SELECT TRANSFORM(ROWHEADERS, h => h->key) AS names FROM t")
+    assert [row["NAMES"] for row in names] == [["trace"], ["__value_schema_id", "trace"]]
+
+
+def test_sql_names_the_rule_of_the_topic_that_refuses_a_record(node):
+    create_topic(node, "t", ['{"n": 1}'])
+    node.weir("topics create checked --config=confluent.value.schema.validation=true")
+    node.weir("topics create compacted --config=cleanup.policy=compact")
+    for sql in "INSERT INTO checked (n) VALUES (1)", "CREATE STREAM c WITH (KAFKA_TOPIC='checked') AS SELECT n FROM t":
+        (node.dir / "q.sql").write_text(sql)
+        error = node.weir("sql", "--file", node.dir / "q.sql", "--state-dir", node.dir / "state", code=1).stderr
+        assert "schema of the subject checked-value" in error and "compacted" not in error
+    error = node.weir("sql", "INSERT INTO compacted (n) VALUES (1)", code=1).stderr
+    assert "needs a key" in error and "schema" not in error
+
+
 def test_the_tools_write_nothing_with_a_schema_that_has_rules(node):
     """They would skip the rules. Metadata is no obstacle, and reading works."""
     create_topic(node, "t", [])

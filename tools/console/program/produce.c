@@ -39,21 +39,22 @@ static void on_delivery_report(rd_kafka_t *rk, const rd_kafka_message_t *m, void
         console_fail(p->c, "a record was not stored: %s", console_error_text(p->c, m->err));
 }
 
-static rd_kafka_headers_t *build_headers(const struct line_parts *parts)
+static rd_kafka_headers_t *build_headers(const struct produce *p, const struct line_parts *parts)
 {
     rd_kafka_headers_t *headers = parts->n_headers ? rd_kafka_headers_new((size_t)parts->n_headers) : NULL;
 
     for (int i = 0; i < parts->n_headers; i++)
-        rd_kafka_header_add(headers, (const char *)parts->headers[i].key.p,
-                            (ssize_t)parts->headers[i].key.len, parts->headers[i].value.p,
-                            (ssize_t)parts->headers[i].value.len);
+        if (!schema_header_is_stale(parts->headers[i].key, !p->keys.schema, !p->values.schema))
+            rd_kafka_header_add(headers, (const char *)parts->headers[i].key.p,
+                                (ssize_t)parts->headers[i].key.len, parts->headers[i].value.p,
+                                (ssize_t)parts->headers[i].value.len);
     return headers;
 }
 
 /* If the queue is full, waits until the broker has taken some records. */
 static bool record_send(struct produce *p, const struct line_parts *parts)
 {
-    rd_kafka_headers_t *headers = build_headers(parts);
+    rd_kafka_headers_t *headers = build_headers(p, parts);
     rd_kafka_resp_err_t err;
 
     do {

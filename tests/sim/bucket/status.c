@@ -15,11 +15,12 @@
 
 enum { PAUSE_MS = 1200, CLOCKS_DIFFER_MS = 5, MESSAGE_MS = 200, OLD_INTERVALS = 6, NOTICE_MS = 3000 };
 enum { OPERATOR_SLEEPS_S = 30 };
+static const char DELETE_ADVICE[] = "weir backup delete --point ";
 
 /* ---- what status says ---- */
 
-/* Returns the text of a warning that could make an operator doubt the backup, or NULL. */
-static const char *find_warning(const struct diagnosis *d)
+/* Returns the text of a warning that has these words and could make an operator doubt the backup, or NULL. */
+static const char *find_warning(const struct diagnosis *d, const char *words)
 {
     static const bool is_unrelated[FINDING_KINDS] = {
         [FINDING_BROKER_DOWN] = true,       [FINDING_QUORUM_AT_RISK] = true,
@@ -28,9 +29,9 @@ static const char *find_warning(const struct diagnosis *d)
     const char *found = NULL;
 
     for (const struct finding *f = d->v; f < d->v + d->n && !found; f++)
-        found = finding_kinds[f->id].severity != VERDICT_OK && !is_unrelated[f->id]
+        found = finding_kinds[f->id].severity != VERDICT_OK && !is_unrelated[f->id] && strstr(f->what, words)
                     ? f->what
-                    : find_warning(&f->effects);
+                    : find_warning(&f->effects, words);
     return found;
 }
 
@@ -94,15 +95,14 @@ static const struct NodeStatusResponse *ask_node(struct bucket_client *c, struct
 
 void bucket_delete_unreadable_point(struct bucket_world *w, const char *warning)
 {
-    static const char advice[] = "weir backup delete --point ";
-    const char *command = strstr(warning, advice);
+    const char *command = strstr(warning, DELETE_ADVICE);
 
     for (int i = 0; command && i < w->judge.objects.n; i++) {
         const struct stored_object *o = w->judge.objects.v[i];
         const bool is_damaged = o->is_inherited ? o->needs == 0 : o->receipt && o->receipt->needs == 0;
 
         if (o->kind == STORED_POINT && is_damaged && s3_server_find(w->server, o->key) &&
-            atoi(strrchr(o->key, '/') + 1) == atoi(command + strlen(advice))) {
+            atoi(strrchr(o->key, '/') + 1) == atoi(command + strlen(DELETE_ADVICE))) {
             history_tell(w->history, "", "OPERATOR deletes %s", o->key);
             s3_server_remove(w->server, o->key);
             bucket_judge_note_harm(&w->judge, sim_now(w->s));
@@ -265,7 +265,7 @@ static void judge_status(struct bucket_client *c, struct bucket_world *w, struct
     const struct view v = build_view(w, a, reports);
     const struct diagnosis d = diagnose(a, &v, "");
 
-    note_status(w, find_warning(&d), asked_ns);
+    note_status(w, find_warning(&d, DELETE_ADVICE) ?: find_warning(&d, ""), asked_ns);
     if (w->backs_up)
         check_ages(w, &v, asked_ns);
     if (w->status.warning || swept_ns < bucket_judge_last_fault(&w->judge))

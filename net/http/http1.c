@@ -58,7 +58,7 @@ static bool wants_input(const struct http_conn *c)
     const struct exchange *x = current_exchange(c);
 
     if (is_reading(x))
-        return !x || !exchange_is_streamed(x) || x->received.len < HTTP_UNTAKEN_MAX;
+        return !x || !exchange_has_backlog(x);
     return drops_input(x) || (x->state == SERVING && x->on_gone && c->unread.len == 0);
 }
 

@@ -8,6 +8,8 @@
  * 3. A block of headers that goes on far beyond `head_max` ends the connection, whether it has endless CONTINUATION frames, or small frames
  *    that stand for large headers.
  * 4. Nothing is read while QUEUED_FRAMES_MAX frames wait for a client that doesn't read.
+ * 5. A client may ignore the window of a streamed body, as ksqlDB's client for Java does. It is then slowed as with HTTP/1.1: nothing is
+ *    read from its connection while that body has more than HTTP_UNTAKEN_MAX bytes waiting. A client that obeys never gets there.
  *
  * The library must not be asked for its output from inside one of its callbacks, so only flush() does that, in a timer. */
 #include "base/check.h"
@@ -236,10 +238,22 @@ static void drop_head(struct session *s)
     s->head_bytes = 0;
 }
 
+/* Rule 5. The library would reset the stream. */
+static void widen_overrun_window(struct session *s, const nghttp2_frame_hd *data)
+{
+    const struct exchange *x = find_exchange(s, data->stream_id);
+
+    if (x && x->state > ADMITTING && exchange_is_streamed(x) &&
+        (int32_t)data->length > nghttp2_session_get_stream_local_window_size(s->library, x->stream_id))
+        (void)nghttp2_submit_window_update(s->library, NGHTTP2_FLAG_NONE, x->stream_id, HTTP_UNTAKEN_MAX / 4);
+}
+
 static int on_frame_begun(nghttp2_session *library, const nghttp2_frame_hd *frame, void *session)
 {
     struct session *s = session;
 
+    if (frame->type == NGHTTP2_DATA)
+        widen_overrun_window(s, frame);
     if (frame->type == NGHTTP2_HEADERS)
         s->block_bytes = 0;
     else if (frame->type != NGHTTP2_CONTINUATION)
@@ -330,9 +344,10 @@ static void on_body_taken(struct exchange *x, size_t len)
 
     (void)nghttp2_session_consume_stream(s->library, x->stream_id, len);
     flush_soon(s);
+    stream_resume_reading(&x->conn->stream);
 }
 
-/* The window bounds the bytes that wait for an admission or for http_take_body(). `body_max` bounds any other body. */
+/* The window bounds the bytes that wait for an admission, and rule 5 those that wait for http_take_body(). `body_max` bounds any other body. */
 static int on_data(nghttp2_session *library, uint8_t flags, int32_t stream_id, const uint8_t *data,
                    size_t len, void *session)
 {
@@ -383,6 +398,9 @@ static bool wants_input(const struct http_conn *c)
 {
     const struct session *s = c->session;
 
+    list_each (it, &c->exchanges)
+        if (exchange_has_backlog(container_of(it, struct exchange, link)))
+            return false;
     return nghttp2_session_get_outbound_queue_size(s->library) < QUEUED_FRAMES_MAX;
 }
 

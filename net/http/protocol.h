@@ -107,7 +107,8 @@ void exchange_on_malformed(struct exchange *x);
 void exchange_on_long_head(struct exchange *x);
 bool exchange_wants_body(const struct exchange *x); /* it is admitted, and has a use for more of its body */
 bool exchange_is_streamed(const struct exchange *x);
-void exchange_on_body(struct exchange *x); /* `received` or `is_complete` may have changed */
+bool exchange_has_backlog(const struct exchange *x); /* read no more until its route has taken the body */
+void exchange_on_body(struct exchange *x);           /* `received` or `is_complete` may have changed */
 void exchange_on_sent(struct exchange *x);
 void exchange_detach(struct exchange *x); /* it has lost its client, although the connection goes on */
 void exchange_free(struct exchange *x);

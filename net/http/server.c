@@ -463,6 +463,12 @@ bool exchange_wants_body(const struct exchange *x)
            (x->state == READING_BODY || x->state == SERVING || (x->state == RESPONDING && x->is_live));
 }
 
+bool exchange_has_backlog(const struct exchange *x)
+{
+    return x->received.len > HTTP_UNTAKEN_MAX && x->client == CLIENT_OPEN && exchange_is_streamed(x) &&
+           exchange_wants_body(x);
+}
+
 static void serve(struct exchange *x)
 {
     struct http_request *r = &x->request;

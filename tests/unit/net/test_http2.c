@@ -236,6 +236,22 @@ TEST(http2, a_streamed_body_waits_for_its_route)
     http_world_drop(&c.w);
 }
 
+/* A client that ignores the window of a streamed body keeps its stream. The server stops reading instead, until the route takes the body. */
+TEST(http2, slows_a_client_that_ignores_its_window)
+{
+    struct client c;
+
+    connect_client(&c, PLACES);
+    add_request(&c, 1, 0, HEAD("POST", "/hold"));
+    add_zeros(&c, 1, 4 * HTTP_UNTAKEN_MAX);
+    add_request(&c, 3, END, ECHO);
+    send_frames(&c, HTTP_IDLE_MS);
+    CHECK(c.w.is_connected && !strchr(received(&c, 1), 'R'));
+    CHECK_STR(received(&c, 3), "");
+    CHECK(server_bytes(&c) < 3 * HTTP_UNTAKEN_MAX);
+    http_world_drop(&c.w);
+}
+
 static const struct {
     const char *headers;
     uint8_t flags;

@@ -1,12 +1,16 @@
 /* POST /inserts-stream: the first line of the body names a stream or a table, and each further line is a row. The response acknowledges
  * each row once the brokers have. It ends with the body, or with the first row that fails.
  *
- * The rows that have arrived together are one INSERT. So each batch finds the target and checks the caller's rights anew. */
+ * The rows that have arrived together are one INSERT. So each batch finds the target and checks the caller's rights anew.
+ *
+ * While the body goes on, nothing here waits for the client to read. Many clients read only after they have sent all, and with HTTP/2 the
+ * client's permission to send more may be queued behind its rows. Acknowledgements that wait take no memory, because a count stands for them. */
 #include "base/text/text.h"
 #include "sql/server/rest.h"
 
 enum {
     BATCH_ROWS = 1000,
+    PIECE_ROWS = 2000, /* their acknowledgements have about HTTP_PIECE bytes */
     /* A body that ends by then is an ordinary request, like that of a single row. Any other takes a place among the push queries. */
     ENDLESS_AFTER_MS = SQL_BODY_WAIT_MS,
 };
@@ -18,7 +22,7 @@ struct inserts {
     bool has_all_input;
     struct slice target;
     bool is_array; /* the response, which else has a line for each row */
-    int64_t n_acknowledged;
+    int64_t n_written, n_acknowledged;
     struct sql_error error;
     bool lacks_place;
 };
@@ -43,12 +47,26 @@ static void close_item(const struct inserts *in, struct json *j)
     bytes_add(j->out, "\n", !in->is_array);
 }
 
-static void acknowledge_row(struct inserts *in)
+static bool owes_acknowledgements(const struct inserts *in)
 {
-    struct json j = open_item(in, "ok");
+    return in->n_acknowledged < in->n_written;
+}
 
-    close_item(in, &j);
-    in->n_acknowledged++;
+static void send_acknowledgements(struct inserts *in)
+{
+    for (int i = 0; i < PIECE_ROWS && owes_acknowledgements(in); i++, in->n_acknowledged++) {
+        struct json j = open_item(in, "ok");
+
+        close_item(in, &j);
+    }
+    sql_job_flush(in->job);
+}
+
+static void acknowledge_without_waiting(struct inserts *in)
+{
+    while (owes_acknowledgements(in) && !sql_job_is_client_behind(in->job))
+        send_acknowledgements(in);
+    sql_job_flush(in->job);
 }
 
 /* `code` is for an error that is neither a denial nor retriable. */
@@ -82,9 +100,9 @@ static bool receive(struct inserts *in)
     if (in->unread.len > 0)
         memmove(in->input.p, in->unread.p, in->unread.len);
     in->input.len = in->unread.len;
-    in->has_all_input = !sql_job_take_body(in->job, &in->input);
+    in->has_all_input = !sql_job_take_body(in->job, &in->input, owes_acknowledgements(in));
     in->unread = bytes_slice(&in->input);
-    sql_job_flush(in->job);
+    acknowledge_without_waiting(in);
     return !sql_cluster_is_interrupted(in->job->cluster) || sql_fail_interrupted(&in->error);
 }
 
@@ -116,9 +134,8 @@ static bool insert_lines(struct inserts *in)
             *vector_add(&a, &rows) = line;
         while (rows.n < BATCH_ROWS && take_line(in, &line));
         ok = sql_engine_insert_json(in->job->engine, &a, in->target, &rows, &in->error);
-        for (int i = 0; i < rows.n_written; i++)
-            acknowledge_row(in);
-        sql_job_flush(in->job);
+        in->n_written += rows.n_written;
+        acknowledge_without_waiting(in);
     }
     arena_drop(&a);
     return ok;
@@ -168,6 +185,10 @@ void sql_rest_inserts_stream(struct sql_job *job)
         job->type = in.is_array ? "application/json" : SQL_REST_DELIMITED;
         const bool ok = insert_rows(&in, began_ms);
 
+        if (!in.has_all_input)
+            sql_job_drop_body(job);
+        while (owes_acknowledgements(&in))
+            send_acknowledgements(&in);
         if (!ok)
             report_failed_row(&in);
         if (in.is_array)

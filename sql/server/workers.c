@@ -51,7 +51,7 @@ struct job {
     const struct sql_handler *handler;
     struct worker *worker;        /* NULL: the handler doesn't run */
     struct http_request *request; /* NULL: it has ended */
-    atomic_bool has_lost_client, is_too_large, has_timed_out;
+    atomic_bool has_lost_client, is_client_behind, is_too_large, has_timed_out;
     /* The loop's. */
     struct http_turn *turn; /* NULL: it is given back */
     struct http_turn long_turn;
@@ -75,6 +75,7 @@ struct job {
     struct sql_error reason; /* for which the worker has interrupted itself */
     int64_t first_step_ms, began_computing_ms;
     struct bytes *body_to;   /* the loop appends to it while the worker waits for the body */
+    bool has_output;         /* as given to sql_job_take_body() */
     const char *id_to_close; /* the loop clears it if there is such a job */
 };
 
@@ -148,10 +149,28 @@ static void on_stall(struct timer *timer)
         http_abort(j->request);
 }
 
+static void restart_stall_timer(struct job *j)
+{
+    timer_set(j->all->loop, &j->stall, loop_now(j->all->loop) + STALL_MS * NS_PER_MS);
+}
+
+static void end_body_wait(struct timer *timer)
+{
+    struct job *j = container_of(timer, struct job, body_wait);
+
+    timer_stop(timer);
+    j->waits_for_body = false;
+    wake_worker(j->worker);
+}
+
+/* The HTTP server calls it when it has sent the previous piece. */
 static bool take_piece(struct http_body *body, struct bytes *to)
 {
     struct job *j = container_of(body, struct job, body);
 
+    j->is_client_behind = j->has_piece && j->public.out.len > 0;
+    if (j->waits_for_body && j->has_output)
+        end_body_wait(&j->body_wait);
     if (!j->has_piece)
         return true;
     bytes_add(to, j->public.out.p, j->public.out.len);
@@ -169,7 +188,7 @@ static void on_body_ended(struct http_body *body)
 static void send_piece(struct job *j)
 {
     j->has_piece = true;
-    timer_set(j->all->loop, &j->stall, loop_now(j->all->loop) + STALL_MS * NS_PER_MS);
+    restart_stall_timer(j);
     if (j->public.has_flushed)
         http_resume(j->request);
     else
@@ -285,15 +304,6 @@ static void on_endless(struct msg *msg)
     wake_worker(w);
 }
 
-static void end_body_wait(struct timer *timer)
-{
-    struct job *j = container_of(timer, struct job, body_wait);
-
-    timer_stop(timer);
-    j->waits_for_body = false;
-    wake_worker(j->worker);
-}
-
 static void take_body(struct http_request *r)
 {
     struct job *j = r->state;
@@ -303,8 +313,27 @@ static void take_body(struct http_request *r)
     const size_t len = j->body_to->len;
 
     j->has_whole_body = !http_take_body(r, j->body_to, take_body);
-    if (j->has_whole_body || j->body_to->len > len)
+    if (j->body_to->len > len && j->is_client_behind)
+        restart_stall_timer(j); /* the client may read only after it has sent all */
+    if (j->has_whole_body || j->body_to->len > len || (j->has_output && !j->is_client_behind))
         end_body_wait(&j->body_wait);
+}
+
+static void drop_body(struct http_request *r)
+{
+    struct bytes dropped = {.heap = r->arena.heap};
+
+    (void)http_take_body(r, &dropped, drop_body);
+    bytes_drop(&dropped);
+}
+
+static void on_body_unwanted(struct msg *msg)
+{
+    struct worker *w = container_of(msg, struct worker, msg);
+
+    if (w->job->request)
+        drop_body(w->job->request);
+    wake_worker(w);
 }
 
 static void on_body_wanted(struct msg *msg)
@@ -462,6 +491,11 @@ void sql_job_flush(struct sql_job *job)
             sql_cluster_set_interrupted(job->cluster, true);
 }
 
+bool sql_job_is_client_behind(const struct sql_job *job)
+{
+    return container_of(job, struct job, public)->is_client_behind;
+}
+
 /* Call it before each step of a request: a statement, or a wait for its body. The time counts from the first step, so that one never is late. */
 static bool is_past_short_time(struct job *j)
 {
@@ -483,15 +517,21 @@ bool sql_job_allow_statement(struct sql_job *job, const struct sql_statement *s,
     return !is_past_short_time(j) || become_long(j, e);
 }
 
-bool sql_job_take_body(struct sql_job *job, struct bytes *to)
+bool sql_job_take_body(struct sql_job *job, struct bytes *to, bool has_output)
 {
     struct job *j = container_of(job, struct job, public);
 
     if (is_past_short_time(j) && !become_long(j, &j->reason))
         sql_cluster_set_interrupted(job->cluster, true);
     j->body_to = to;
+    j->has_output = has_output;
     call_loop(j->worker, on_body_wanted);
     return !j->has_whole_body;
+}
+
+void sql_job_drop_body(struct sql_job *job)
+{
+    call_loop(container_of(job, struct job, public)->worker, on_body_unwanted);
 }
 
 bool sql_job_begin_endless_response(struct sql_job *job, struct sql_error *e)

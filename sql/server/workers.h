@@ -56,13 +56,17 @@ struct sql_handler {
 
 /* Sends and empties `out`, unless the request is short. Call it several times a second, for rules 1 and 2. */
 void sql_job_flush(struct sql_job *job);
+/* The client hasn't read the last piece yet, so sql_job_flush() would wait before it sends another one. */
+bool sql_job_is_client_behind(const struct sql_job *job);
 /* Call it before a statement runs. A push query or PRINT fails here if too many are running, and so may a long script. */
 bool sql_job_allow_statement(struct sql_job *job, const struct sql_statement *statement, struct sql_error *e);
 bool sql_job_has_right(struct sql_job *job, enum sql_right right, const char *topic, struct sql_error *e);
-/* For a route with HTTP_STREAMED: appends what has arrived of the body, and waits up to SQL_BODY_WAIT_MS if that is nothing. False: the
- * body has ended. */
+/* For a route with HTTP_STREAMED: appends what has arrived of the body, and waits up to SQL_BODY_WAIT_MS if that is nothing. With
+ * `has_output` it waits only while the client is behind. False: the body has ended. */
 enum { SQL_BODY_WAIT_MS = 200 };
-bool sql_job_take_body(struct sql_job *job, struct bytes *to);
+bool sql_job_take_body(struct sql_job *job, struct bytes *to, bool has_output);
+/* From now on the rest of the body is dropped as it arrives, so that a client that reads only after it has sent all gets that far. */
+void sql_job_drop_body(struct sql_job *job);
 /* Takes a place among the push queries, unless the job has one, and sends the head of the response. */
 bool sql_job_begin_endless_response(struct sql_job *job, struct sql_error *e);
 /* Interrupts that job; false: the caller has none such. */

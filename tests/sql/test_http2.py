@@ -57,7 +57,7 @@ class OpenInserts:
 
 class DeafClient:
     """A client of HTTP/2 whose window is 0, so that it gets only the heads of its responses."""
-    DATA, HEADERS, SETTINGS = 0, 1, 4
+    DATA, HEADERS, RESET, SETTINGS, WINDOW = 0, 1, 3, 4, 8
     END_STREAM, END_HEADERS = 1, 4
 
     def __init__(self, server):
@@ -69,18 +69,40 @@ class DeafClient:
     def frame(kind, flags, stream, payload):
         return len(payload).to_bytes(3) + bytes([kind, flags]) + stream.to_bytes(4) + payload
 
-    def is_ok(self, path, body):
+    def receive(self):
+        """Returns the kind, the flags and the payload of the next frame."""
+        head = self.input.read(9)
+        payload = self.input.read(int.from_bytes(head[:3]))
+        assert head[3] != self.RESET, payload
+        if head[3] == self.SETTINGS and payload:
+            self.socket.sendall(self.frame(self.SETTINGS, 1, 0, b""))
+        return head[3], head[4], payload
+
+    def send(self, text, flags=0):
+        """Ignores the server's window, as ksqlDB's client for Java does."""
+        self.socket.sendall(self.frame(self.DATA, flags, self.stream, text.encode()))
+
+    def is_ok(self, path, body, flags=END_STREAM):
         """Posts the body, and waits for the head of the response."""
         self.stream += 2
         fields = {":method": "POST", ":scheme": "http", ":authority": "localhost", ":path": path}
         block = "".join(f"\0{chr(len(name))}{name}{chr(len(value))}{value}" for name, value in fields.items())
-        self.socket.sendall(self.frame(self.HEADERS, self.END_HEADERS, self.stream, block.encode())
-                            + self.frame(self.DATA, self.END_STREAM, self.stream, json.dumps(body).encode()))
+        self.socket.sendall(self.frame(self.HEADERS, self.END_HEADERS, self.stream, block.encode()))
+        self.send(json.dumps(body) + "\n", flags)
         while True:
-            head = self.input.read(9)
-            payload = self.input.read(int.from_bytes(head[:3]))
-            if head[3] == self.HEADERS:
+            kind, _, payload = self.receive()
+            if kind == self.HEADERS:
                 return payload[0] == 0x88  # the status 200, in the static table of HPACK
+
+    def read_lines(self):
+        """Opens the window at last, and reads the response to its end."""
+        self.socket.sendall(b"".join(self.frame(self.WINDOW, 0, stream, (1 << 30).to_bytes(4)) for stream in (0, self.stream)))
+        body = bytearray()
+        while True:
+            kind, flags, payload = self.receive()
+            body += payload if kind == self.DATA else b""
+            if kind == self.DATA and flags & self.END_STREAM:
+                return [json.loads(line) for line in body.splitlines()]
 
     def close(self):
         self.input.close()
@@ -135,6 +157,20 @@ def test_more_rows_than_a_window_holds_are_each_acknowledged_and_written(api, to
     acknowledged = insert(api, topic, [{"k": "x" * 200, "n": n} for n in range(count)], "--http2-prior-knowledge").json
     assert acknowledged == [{"status": "ok", "seq": n} for n in range(count)]
     assert api.rows(f"SELECT COUNT(*) FROM {topic} WHERE n = ROWOFFSET;") == [[count]]
+
+
+@pytest.mark.parametrize("good", [30_000, 5_000])
+def test_a_client_may_send_all_its_rows_before_it_reads(server, api, topic, good):
+    """The rows are more than the server and the sockets hold, also those after the wrong one."""
+    declare(api, topic)
+    client = DeafClient(server)
+    assert client.is_ok("/inserts-stream", {"target": topic}, flags=0)
+    for n in range(30_001):
+        client.send(json.dumps({"n": n if n < good else "wrong"}) + " " * 1000 + "\n")
+    *written, failed = client.read_lines()
+    client.close()
+    assert written == [{"status": "ok", "seq": n} for n in range(good)] and (failed["status"], failed["seq"]) == ("error", good)
+    assert api.rows(f"SELECT COUNT(*), SUM(ABS(n - ROWOFFSET)) FROM {topic};") == [[good, 0]]
 
 
 def test_each_type_is_inserted_as_a_query_prints_it(api, topic):

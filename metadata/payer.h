@@ -8,6 +8,7 @@
  *
  * A broker accepts the name from a user who has logged in, and who may WRITE the topic PAYER_RIGHT_TOPIC and DESCRIBE_CONFIGS of the
  * cluster. That user can store a SQL query under any creator's name anyway. For any other user, and for Kafka, it is just a client id.
+ * Of the requests that a broker forwards to the controller, only CreateTopics can have another payer.
  *
  * A Produce request beyond the payer's producer_byte_rate gets its ThrottleTimeMs, but its connection isn't paused. The service waits
  * between two transactions instead, because a pause in the middle of one could make it time out, again and again.

@@ -90,6 +90,12 @@ bool authorize_topic_or_cluster(const struct request *r, enum acl_operation op, 
     return audit(r, allowed, op, RES_TOPIC, topic);
 }
 
+/* The controller stores the payer as the owner of a change, and the owner of a setting lends its rights to dead letters. */
+static bool may_have_payer(const struct handler *h)
+{
+    return !(h->traits & FORWARDED) || h->key == API_CreateTopics;
+}
+
 void request_find_payer(struct request *r)
 {
     const size_t skip = strlen(PAYER_CLIENT_ID_PREFIX);
@@ -98,7 +104,7 @@ void request_find_payer(struct request *r)
         return;
     const struct caller_identity c = request_caller(r);
 
-    if (caller_may_name_payer(&c))
+    if (may_have_payer(r->handler) && caller_may_name_payer(&c))
         r->payer = arena_copy(&r->arena, slice_of(r->client_id.p + skip, r->client_id.len - skip));
 }
 

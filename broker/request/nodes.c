@@ -70,7 +70,7 @@ static bool check_trial_request(const struct request *r)
         key != API_WriteTxnMarkers && !(key == API_AddPartitionsToTxn && r->version >= 4) &&
         !(key >= API_InitializeShareGroupState && key <= API_ReadShareGroupStateSummary)) {
         pending_conn_set_begun(&c->trial);
-        return account_rank(request_account(r)) == USER_SUPER;
+        return account_rank(conn_account(c)) == USER_SUPER;
     }
     if (!has_cluster_action(r))
         return false;

@@ -4,10 +4,13 @@
 #include "broker/node/node.h"
 #include "broker/request/audit_backlog.h"
 #include "metadata/acl.h"
+#include "metadata/image.h"
+#include "metadata/payer.h"
 #include "proto/schema/CreateAcls.h"
 #include "proto/schema/DeleteGroups.h"
 #include "proto/schema/DeleteRecords.h"
 #include "proto/schema/Fetch.h"
+#include "proto/schema/IncrementalAlterConfigs.h"
 #include "proto/schema/SaslAuthenticate.h"
 #include "proto/schema/SaslHandshake.h"
 #include "tests/unit/broker/support/node_world.h"
@@ -31,6 +34,23 @@ static bool log_in(struct node_world *w, int i, const char *user)
     return w->wires[i].open;
 }
 
+/* topic NULL: the cluster. */
+static void allow(struct node_world *w, const char *principal, enum acl_operation op, const char *topic)
+{
+    struct CreateAclsRequest *in = node_in(w, ADMIN, API_CreateAcls);
+
+    PROTO_ARRAY_NEW(&w->requests[ADMIN].arena, CreateAclsRequest_AclCreation, in->creations, 1);
+    in->creations.v[0] =
+        (struct CreateAclsRequest_AclCreation){.resource_type = topic ? RES_TOPIC : RES_CLUSTER,
+                                               .resource_name = topic ? SLICE(topic) : CLUSTER_NAME,
+                                               .resource_pattern_type = ACL_LITERAL,
+                                               .principal = SLICE(principal),
+                                               .host = SLICE("*"),
+                                               .operation = (int8_t)op,
+                                               .permission_type = ACL_ALLOW};
+    (void)node_request(w, ADMIN, -1, in);
+}
+
 /* Everybody may do everything, except with the cluster. */
 static struct node_world *begin(const char *setting)
 {
@@ -48,19 +68,9 @@ static struct node_world *begin(const char *setting)
         "allow.everyone.if.no.acl.found=true",
         setting};
     struct node_world *w = node_world_new(1, 1, sets, (int)(sizeof(sets) / sizeof(sets[0])) - !setting);
-    struct CreateAclsRequest *in;
 
     CHECK(log_in(w, ADMIN, "admin") && log_in(w, EVE, "eve"));
-    in = node_in(w, ADMIN, API_CreateAcls);
-    PROTO_ARRAY_NEW(&w->requests[ADMIN].arena, CreateAclsRequest_AclCreation, in->creations, 1);
-    in->creations.v[0] = (struct CreateAclsRequest_AclCreation){.resource_type = RES_CLUSTER,
-                                                                .resource_name = CLUSTER_NAME,
-                                                                .resource_pattern_type = ACL_LITERAL,
-                                                                .principal = SLICE("User:admin"),
-                                                                .host = SLICE("*"),
-                                                                .operation = OP_ALTER,
-                                                                .permission_type = ACL_ALLOW};
-    (void)node_request(w, ADMIN, -1, in);
+    allow(w, "User:admin", OP_ALTER, NULL);
     CHECK_EQ(node_topic(w, "t", PARTITIONS, NULL, 0), 0);
     return w;
 }
@@ -97,6 +107,47 @@ TEST(user_limits, super_users_connect_to_a_full_broker)
     node_send(w, EVE, -1, node_in(w, EVE, API_Metadata));
     node_run(w, 100);
     CHECK(w->wires[ADMIN].open && !w->wires[EVE].open);
+    node_world_drop(w);
+}
+
+/* ---- payers ---- */
+
+/* Eve may name other payers, and names the super user. */
+static struct node_world *begin_with_service(const char *setting)
+{
+    struct node_world *w = begin(setting);
+
+    allow(w, "User:eve", OP_WRITE, PAYER_RIGHT_TOPIC);
+    allow(w, "User:eve", OP_DESCRIBE_CONFIGS, NULL);
+    w->wires[EVE].client_id = PAYER_CLIENT_ID_PREFIX "admin";
+    return w;
+}
+
+/* The connections that a full broker keeps for super users aren't for a service that names one. */
+TEST(user_limits, a_payer_gives_no_connection_to_a_full_broker)
+{
+    struct node_world *w = begin_with_service("max.connections=0");
+
+    node_send(w, EVE, -1, node_in(w, EVE, API_Metadata));
+    node_run(w, 100);
+    CHECK(!w->wires[EVE].open);
+    node_world_drop(w);
+}
+
+/* Dead letters are written with the rights of the setting's owner. So that must be the user who has logged in. */
+TEST(user_limits, a_payer_doesnt_own_a_setting)
+{
+    const struct slice name = SLICE("errors.deadletterqueue.topic.name");
+    struct node_world *w = begin_with_service(NULL);
+    struct IncrementalAlterConfigsRequest *in = node_in(w, EVE, API_IncrementalAlterConfigs);
+    struct IncrementalAlterConfigsRequest_AlterableConfig change = {.name = name, .value = SLICE("dlq.t")};
+    struct IncrementalAlterConfigsRequest_AlterConfigsResource group = {
+        .resource_type = CONFIG_GROUP, .resource_name = SLICE("g"), .configs = {&change, 1}};
+
+    *in = (struct IncrementalAlterConfigsRequest){.resources = {&group, 1}};
+    (void)node_request(w, EVE, -1, in);
+    CHECK(slice_eq(image_config_owner(w->whole->node->serving->v[0]->image, CONFIG_GROUP, SLICE("g"), name),
+                   SLICE("eve")));
     node_world_drop(w);
 }
 

@@ -49,6 +49,7 @@ def test_metadata_and_rules_belong_to_a_schemas_identity(api):
     assert api.get(f"/schemas/guids/{guid}/ids") == [{"context": ".", "id": 2}]
     assert api.get("/subjects/s/metadata?key=a&value=2") == api.get(f"/schemas/guids/{guid_of(TWO)}") == Refused(40403)
     assert api.get("/subjects/s/metadata?key=a") == Refused(400)
+    assert api.get("/subjects/s/metadata?key=%00&value=1") == Refused(40403)
 
 
 def test_a_new_version_inherits_each_part_that_it_doesnt_name(api):

@@ -97,7 +97,7 @@ struct uuid entry_compute_guid(struct schema_work *w, const registry_entry *e)
 static struct contract inherit(const struct registry_step *s, const struct further_settings *settings,
                                struct contract own)
 {
-    const struct subject_version *latest = version_find(s->subject, VERSION_LATEST, false);
+    const struct subject_version *latest = s->contract.latest;
     struct arena *a = &s->fx->arena;
     const struct contract before = contract_parse(a, latest ? latest->schema->extras : SLICE("")),
                           defaults = contract_read(a, settings->v[SETTING_DEFAULT_METADATA],
@@ -122,7 +122,9 @@ void step_plan_contract(struct registry_step *s)
     const bool is_registration = s->in->operation == REGISTRY_REGISTER;
     struct contract_plan *plan = &s->contract;
 
-    *plan = (struct contract_plan){.next = own, .group = group.p ? map_hash(s->reg->seed, group) : 0};
+    *plan = (struct contract_plan){.latest = version_find(s->subject, VERSION_LATEST, false),
+                                   .next = own,
+                                   .group = group.p ? map_hash(s->reg->seed, group) : 0};
     plan->named = plan->inherited = contract_digest_of(s->reg, a, &own);
     s->out->accepts_flaws = doc_is(settings.v[SETTING_VALIDATE_NEW_SCHEMAS], DOC_FALSE);
     if (is_registration && step_mode(s) == MODE_IMPORT)

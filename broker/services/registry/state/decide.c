@@ -84,8 +84,7 @@ static bool may_be_meant(const struct registry_step *s, const struct subject_ver
 {
     const bool wants_latest = s->in->operation == REGISTRY_REGISTER && s->in->latest_only;
 
-    return step_match_contract(s, v) == match &&
-           (!wants_latest || v == version_find(s->subject, VERSION_LATEST, false));
+    return step_match_contract(s, v) == match && (!wants_latest || v == s->contract.latest);
 }
 
 /* Returns the newest version with that text, and prefers a live one. An import names the version or the id that it means. */

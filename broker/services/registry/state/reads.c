@@ -128,7 +128,8 @@ void find_version_by_metadata(struct registry_step *s)
 
     if (!step_need_subject(s, s->in->with_deleted))
         return;
-    for (int i = s->subject->versions.n - 1; i >= 0; i--) {
+    /* A flaw is a property that no version can have, such as one with a NUL in its name. `wanted` lacks that property. */
+    for (int i = s->subject->versions.n - 1; i >= 0 && !wanted.flaw; i--) {
         const struct subject_version *v = s->subject->versions.v[i];
 
         if ((!v->is_deleted || s->in->with_deleted) &&

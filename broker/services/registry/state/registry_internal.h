@@ -133,6 +133,7 @@ struct registry {
 
 /* The metadata and rules of a request with a schema. */
 struct contract_plan {
+    const struct subject_version *latest;    /* the live version that a new one inherits from; NULL: none */
     struct contract next;                    /* for a new version */
     bool gets_number;                        /* and that version's number as confluent:version */
     struct contract_digest named, inherited; /* what the request names, and `next` */

@@ -221,6 +221,36 @@ TEST_EACH(registry, pages_add_up, lists)
     registry_world_drop(&w);
 }
 
+static clock_t register_after_deleted_versions(int n)
+{
+    struct registry_world w = {0};
+
+    registry_world_init(&w);
+    for (int i = 1; i <= n; i++) {
+        const char *key =
+            arena_printf(&w.arena, "{'keytype':'SCHEMA','subject':'a','version':%d,'magic':1}", i);
+        const struct logged_record r = {.key = registry_world_json(&w, key),
+                                        .value =
+                                            registry_world_json(&w, "{'id':1,'schema':'x','deleted':true}")};
+
+        CHECK_EQ(registry_world_append(&w, r), E_OK);
+    }
+    CHECK_EQ(REQUEST(&w, TAKE_OVER), 0);
+    const clock_t began = clock();
+
+    CHECK_EQ(REGISTER(&w, "a", "x", .latest_only = true), 0);
+    const clock_t spent = clock() - began;
+
+    registry_world_drop(&w);
+    return spent;
+}
+
+/* A registration with the version -1 looks for the latest version once, and not once for each deleted version. */
+TEST(registry, deleted_versions_cost_linear_time)
+{
+    test_check_linear(register_after_deleted_versions, SUBJECT_VERSIONS_MAX - 1, 20);
+}
+
 /* A list shows a subject as deleted only if all its versions are. */
 TEST(registry, a_subject_with_a_live_version_is_listed_as_live)
 {

@@ -1,5 +1,6 @@
 /* The calls of cluster.h that are made of its other calls, and so exist only once. */
 #include "sql/common/cluster.h"
+#include "base/text/text.h"
 
 enum { WAIT_MS = 100, NEW_TOPIC_MS = 10000, SHARED_REPLICAS_MAX = 3 };
 
@@ -48,6 +49,20 @@ bool sql_cluster_create_own_topic(struct sql_cluster *c, struct arena *a, const 
     if (!like && topic.replicas > SHARED_REPLICAS_MAX)
         topic.replicas = SHARED_REPLICAS_MAX;
     return sql_cluster_create_topic(c, &topic, settings, e);
+}
+
+bool sql_cluster_may_expire_tombstones(struct sql_cluster *c, struct arena *a, const char *topic,
+                                       int64_t age_ms, bool *may_expire, struct sql_error *e)
+{
+    struct properties settings = {0};
+    int64_t kept_ms = 24 * 3600 * 1000;
+
+    if (!sql_cluster_topic_settings(c, topic, a, &settings, e) && !e->is_denied)
+        return false;
+    (void)slice_int(SLICE(properties_get(&settings, "delete.retention.ms") ?: ""), 0, INT64_MAX, &kept_ms);
+    *may_expire =
+        strstr(properties_get(&settings, "cleanup.policy") ?: "compact", "compact") && age_ms >= kept_ms;
+    return true;
 }
 
 bool sql_cluster_list_offsets(struct sql_cluster *c, struct arena *a, const char *topic, int64_t time_ms,

@@ -79,6 +79,10 @@ bool sql_cluster_create_own_topic(struct sql_cluster *c, struct arena *a, const 
 bool sql_cluster_delete_topic(struct sql_cluster *c, const char *topic, struct sql_error *e);
 bool sql_cluster_topic_settings(struct sql_cluster *c, const char *topic, struct arena *a,
                                 struct properties *out, struct sql_error *e);
+/* Tells whether compaction may have removed a tombstone that is up to `age_ms` old. A reader that had all records so long ago may then keep
+ * a deleted key. For a user who may not read the topic's settings, the topic is compacted, with Kafka's default delete.retention.ms. */
+bool sql_cluster_may_expire_tombstones(struct sql_cluster *c, struct arena *a, const char *topic,
+                                       int64_t age_ms, bool *may_expire, struct sql_error *e);
 
 enum { SQL_LAST_STABLE = -1, SQL_LOG_START = -2 };
 /* Finds one of these two offsets, or the first with a timestamp of `time_ms` or later (-1: there is none), in each partition. */
@@ -113,6 +117,10 @@ struct sql_range {
     int32_t partition;
     int64_t start, end;
 };
+/* Tells whether the log still has each offset of the range. A reader can't tell that, because it also skips the markers of transactions and
+ * aborted records. This fetches the range. *has_all is false if that is impossible with the user's connection settings. */
+bool sql_cluster_has_all_offsets(struct sql_cluster *c, const char *topic, struct sql_range range,
+                                 bool *has_all, struct sql_error *e);
 
 enum sql_read {
     SQL_READ_RECORD,

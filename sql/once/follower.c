@@ -2,7 +2,6 @@
  * is known to be as new as that check. After an outage or a change of the topic, it connects again, as it does after a restart. */
 #include "sql/once/follower.h"
 #include "base/check.h"
-#include "base/text/text.h"
 #include "sql/once/cache.h"
 #include <sys/param.h>
 
@@ -13,7 +12,6 @@ enum {
     PAUSE_MS = 30000,   /* a thread that has stood still for so long connects again */
     RETRY_MS = 200,
     WAIT_MS = 100,
-    DEFAULT_TOMBSTONE_MS = 24 * 3600 * 1000, /* Kafka's delete.retention.ms */
 };
 
 struct follower {
@@ -68,22 +66,14 @@ static bool is_same_topic(const struct once_contents *c, struct uuid id, const s
 static bool check_tombstones(struct follower *f, bool *may_be_gone)
 {
     const struct once_contents *c = f->contents;
-    struct properties settings = {0};
-    int64_t kept_ms = DEFAULT_TOMBSTONE_MS;
     bool has_unread = false;
 
     for (int i = 0; i < c->read.n; i++)
         has_unread |= f->checked.v[i].end > c->read.v[i].end;
-    if (has_unread &&
-        !sql_cluster_topic_settings(f->copy->cluster, f->copy->source->topic, &f->arena, &settings,
-                                    &f->error) &&
-        !f->error.is_denied)
-        return false;
-    (void)slice_int(SLICE(properties_get(&settings, "delete.retention.ms") ?: ""), 0, INT64_MAX, &kept_ms);
-    *may_be_gone = has_unread &&
-                   strstr(properties_get(&settings, "cleanup.policy") ?: "compact", "compact") &&
-                   f->checked_wall_ms - c->time_ms >= kept_ms / 2;
-    return true;
+    *may_be_gone = false;
+    return !has_unread ||
+           sql_cluster_may_expire_tombstones(f->copy->cluster, &f->arena, f->copy->source->topic,
+                                             2 * (f->checked_wall_ms - c->time_ms), may_be_gone, &f->error);
 }
 
 /* Removes the rows that retention has removed from the topic, and counts the partitions with unread records. */

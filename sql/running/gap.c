@@ -1,13 +1,23 @@
-/* The store's row "#gaps" has the text of sql_gap_check.accepted. It is missing until the query accepts a gap. */
+/* The rows of the store. Numbers are in decimal, and I is the number of an input that is a table.
+ *
+ *   #gaps          the text of sql_gap_check.accepted. It is missing until the query accepts a gap
+ *   #complete I    the wall time at which the query last had all of the table's records, or else began to read them. 0.3.0 doesn't write it
+ *   #accepted I P  the offset of partition P before which tombstones may be missing, because such a gap was accepted */
 #include "sql/running/gap.h"
 #include "base/check.h"
 #include "base/text/text.h"
 #include <inttypes.h>
 #include <sys/param.h>
 
-#define GAPS_KEY "#gaps"
+#define GAPS_KEY     "#gaps"
+#define COMPLETE_KEY "#complete %d"
+#define ACCEPTED_KEY "#accepted %d %d"
 
-enum { ACCEPTED_BYTES_MAX = 2000 };
+enum {
+    ACCEPTED_BYTES_MAX = 2000,
+    CURRENT_MS = 5000,       /* a running query that is less behind doesn't ask for delete.retention.ms */
+    IDLE_RENEWAL_MS = 60000, /* a query without other changes commits the time of a table so seldom */
+};
 
 struct gap {
     struct sql_cluster *cluster;
@@ -23,7 +33,7 @@ struct input {
     enum { ID_UNKNOWN, ID_SAME, ID_NEW } identity;
 
     struct sql_offsets starts, ends;
-    bool is_new;
+    bool is_new, may_lack_tombstones;
     struct sql_positions behind; /* the positions behind the gap */
 };
 
@@ -140,6 +150,14 @@ static const char *describe_gap(const struct gap *g)
                                            g->losses.n - 1, g->losses.n == 2 ? "" : "es");
 }
 
+/* Only a query that starts can name a gap. */
+static bool fail_until_restart(struct sql_error *e, const char *loss)
+{
+    sql_fail(e, "%s", loss);
+    e->retriable = true;
+    return false;
+}
+
 bool sql_gap_rule_out(struct sql_cluster *c, struct arena *a, const struct sql_definition *d,
                       const struct sql_positions *positions, struct sql_error *e)
 {
@@ -148,11 +166,134 @@ bool sql_gap_rule_out(struct sql_cluster *c, struct arena *a, const struct sql_d
     for (int i = 0; i < d->inputs.n; i++)
         if (!find_losses(&g, &(struct input){.topic = d->inputs.v[i]->topic, .positions = &positions[i]}, e))
             return false;
-    if (g.losses.n == 0)
+    return g.losses.n == 0 || fail_until_restart(e, describe_gap(&g));
+}
+
+/* ---- tombstones ---- */
+
+/* A missing row is 0. */
+static bool load_number(struct sql_store *s, struct arena *a, const char *key, int64_t *number,
+                        struct sql_error *e)
+{
+    const char *text;
+
+    *number = 0;
+    return sql_store_get(s, a, key, &text, e) &&
+           (!text || slice_int(SLICE(text), 0, INT64_MAX, number) ||
+            sql_store_fail_for_good(s, e, "the state has an invalid row %s", key));
+}
+
+static bool put_number(struct sql_store *s, struct arena *a, const char *key, int64_t number,
+                       struct sql_error *e)
+{
+    return sql_store_put(s, key, number ? arena_printf(a, "%" PRId64, number) : NULL, e);
+}
+
+struct unread_ranges {
+    VECTOR(struct sql_range);
+};
+
+/* A query that stands at offset 0 has no key that a tombstone could delete. */
+static void add_unread(struct arena *a, struct unread_ranges *unread, struct sql_range range)
+{
+    if (range.start > 0 && range.start < range.end)
+        *vector_add(a, unread) = range;
+}
+
+/* Sets *loss if the ranges may have lost a tombstone, and else clears it. Their records are at most `age_ms` old. */
+static bool find_lost_tombstones(struct sql_store *s, struct arena *a, int input, const char *topic,
+                                 const struct unread_ranges *unread, int64_t age_ms, const char **loss,
+                                 struct sql_error *e)
+{
+    bool may_expire = false;
+
+    *loss = NULL;
+    if (unread->n > 0 && !sql_cluster_may_expire_tombstones(s->cluster, a, topic, age_ms, &may_expire, e))
+        return false;
+    for (int i = 0; may_expire && !*loss && i < unread->n; i++) {
+        struct sql_range range = unread->v[i];
+        int64_t accepted;
+        bool has_all;
+
+        if (!load_number(s, a, arena_printf(a, ACCEPTED_KEY, input, range.partition), &accepted, e))
+            return false;
+        range.start = MAX(range.start, accepted);
+        if (!sql_cluster_has_all_offsets(s->cluster, topic, range, &has_all, e))
+            return false;
+        if (!has_all)
+            *loss = arena_printf(
+                a,
+                "compaction has removed unread records of %s while the query was behind for longer than "
+                "the topic's delete.retention.ms. If tombstones were among them, their keys stay in the "
+                "query's state and results until they are deleted again",
+                topic);
+    }
+    return true;
+}
+
+/* For a query that starts, after find_losses(). */
+static bool check_tombstones(struct gap *g, struct sql_store *s, int input, struct input *in,
+                             struct sql_error *e)
+{
+    struct unread_ranges unread = {0};
+    const char *loss;
+    int64_t complete_ms;
+
+    if (!load_number(s, g->arena, arena_printf(g->arena, COMPLETE_KEY, input), &complete_ms, e))
+        return false;
+    for (int i = 0; complete_ms && !in->is_new && i < in->behind.n; i++)
+        add_unread(g->arena, &unread, (struct sql_range){i, in->behind.v[i].next_offset, in->ends.v[i]});
+    if (!find_lost_tombstones(s, g->arena, input, in->topic, &unread,
+                              sql_cluster_wall_ms(g->cluster) - complete_ms, &loss, e))
+        return false;
+    if ((in->may_lack_tombstones = loss)) {
+        add_loss(g, "%s", loss);
+        add_to_hash(g, SLICE("tombstones"));
+    }
+    return true;
+}
+
+/* The gap covers all that the table has now. So a short delete.retention.ms doesn't stop the query again while it catches up. */
+static bool accept_tombstones(struct sql_store *s, struct arena *a, int input, const struct input *in,
+                              struct sql_error *e)
+{
+    if (!in->may_lack_tombstones && !in->is_new)
         return true;
-    sql_fail(e, "%s", describe_gap(&g));
-    e->retriable = true;
-    return false;
+    for (int i = 0; i < MAX(in->ends.n, in->positions->n); i++)
+        if (!put_number(s, a, arena_printf(a, ACCEPTED_KEY, input, i),
+                        in->is_new || i >= in->ends.n ? 0 : in->ends.v[i], e))
+            return false;
+    return put_number(s, a, arena_printf(a, COMPLETE_KEY, input), sql_cluster_wall_ms(s->cluster), e);
+}
+
+/* An offset that exists now has also existed when it was read. */
+bool sql_gap_watch_tombstones(struct sql_store *s, struct arena *a, int input, const char *topic,
+                              const struct sql_positions *saved, const struct sql_merge *merge,
+                              struct sql_error *e)
+{
+    const struct sql_positions current = sql_merge_positions(merge, a, input);
+    const int64_t now_ms = sql_cluster_wall_ms(s->cluster), complete_ms = sql_merge_complete_ms(merge, input);
+    const char *key = arena_printf(a, COMPLETE_KEY, input), *loss = NULL;
+    struct unread_ranges passed = {0};
+    bool has_begun = false;
+    int64_t stored_ms;
+
+    for (int i = 0; i < current.n; i++) {
+        has_begun |= current.v[i].next_offset > 0;
+        if (i < saved->n)
+            add_unread(a, &passed, (struct sql_range){i, saved->v[i].next_offset, current.v[i].next_offset});
+    }
+    if (!load_number(s, a, key, &stored_ms, e))
+        return false;
+    if (!stored_ms)
+        return !has_begun || put_number(s, a, key, now_ms, e);
+    if (now_ms - stored_ms >= CURRENT_MS &&
+        !find_lost_tombstones(s, a, input, topic, &passed, now_ms - stored_ms, &loss, e))
+        return false;
+    if (loss)
+        return fail_until_restart(e, loss);
+    return complete_ms - stored_ms < (passed.n > 0 ? 1 : IDLE_RENEWAL_MS) ||
+           put_number(s, a, key, complete_ms, e);
 }
 
 /* ---- naming and accepting ---- */
@@ -192,7 +333,8 @@ static bool accept_gap(struct sql_gap_check *c, const struct gap *g, const struc
 
     for (int i = 0; i < d->inputs.n; i++) {
         if (!sql_positions_replace(c->store, c->arena, i, c->positions[i].n, &inputs[i].behind, e) ||
-            (inputs[i].is_new && !sql_positions_put_id(c->store, c->arena, i, c->topic_ids[i], e)))
+            (inputs[i].is_new && !sql_positions_put_id(c->store, c->arena, i, c->topic_ids[i], e)) ||
+            (d->inputs.v[i]->is_table && !accept_tombstones(c->store, c->arena, i, &inputs[i], e)))
             return false;
         c->positions[i] = inputs[i].behind;
     }
@@ -220,7 +362,8 @@ bool sql_gap_settle(struct sql_gap_check *c, struct sql_error *e)
     g.hash = map_hash(0, SLICE(c->accepted ?: d->state_topic));
     for (int i = 0; i < d->inputs.n; i++) {
         inputs[i] = (struct input){.topic = d->inputs.v[i]->topic, .positions = &c->positions[i]};
-        if (!identify_topic(c, i, &inputs[i], e) || !find_losses(&g, &inputs[i], e))
+        if (!identify_topic(c, i, &inputs[i], e) || !find_losses(&g, &inputs[i], e) ||
+            (d->inputs.v[i]->is_table && !check_tombstones(&g, c->store, i, &inputs[i], e)))
             return false;
         add_to_name(&g, &inputs[i], c->topic_ids[i]);
     }

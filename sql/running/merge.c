@@ -19,6 +19,7 @@ struct partition {
     struct sql_position position;
     int64_t fetched; /* all records before this offset have been queued */
     int64_t end;
+    int64_t goal; /* its end at the input's goal_ms */
     bool is_awaited, is_paused;
     struct queued *first, *last;
     size_t bytes;
@@ -38,6 +39,7 @@ struct input {
     int n_read; /* the partitions that the reader has */
     VECTOR(struct partition *) partitions;
     int n_awaited;
+    int64_t complete_ms, goal_ms; /* the first becomes the second when all partitions reach their goals */
 };
 
 /* A partition that has records in its queue is `returned`, `undecoded`, or in `ready`. */
@@ -169,11 +171,38 @@ static bool find_partitions(struct sql_merge *m, struct input *in, struct sql_er
     return (in->reader && in->n_read == in->partitions.n) || replace_reader(m, in, e);
 }
 
+static bool has_reached_goal(const struct input *in)
+{
+    for (int i = 0; i < in->partitions.n; i++)
+        if (in->partitions.v[i]->position.next_offset < in->partitions.v[i]->goal)
+            return false;
+    return true;
+}
+
+/* The ends were looked up at `asked_ms` or later. */
+static void renew_goal(struct input *in, int64_t asked_ms)
+{
+    if (!has_reached_goal(in))
+        return;
+    in->complete_ms = in->goal_ms;
+    in->goal_ms = asked_ms;
+    for (int i = 0; i < in->partitions.n; i++)
+        in->partitions.v[i]->goal = in->partitions.v[i]->end;
+}
+
+int64_t sql_merge_complete_ms(const struct sql_merge *m, int input)
+{
+    const struct input *in = &m->inputs[input];
+
+    return has_reached_goal(in) ? in->goal_ms : in->complete_ms;
+}
+
 /* Tables are asked last, so that their ends include all that was written before a stream's record. */
 static bool find_ends(struct sql_merge *m, struct sql_error *e)
 {
     arena_reset(&m->scratch);
 
+    const int64_t asked_ms = sql_cluster_wall_ms(m->cluster);
     int64_t **ends = arena_alloc(&m->scratch, m->n_inputs * sizeof(*ends));
 
     for (int is_table = 0; is_table <= 1; is_table++)
@@ -185,13 +214,15 @@ static bool find_ends(struct sql_merge *m, struct sql_error *e)
                                           ends[in->index], e))
                 return false;
         }
-    for (int i = 0; i < m->n_inputs; i++)
+    for (int i = 0; i < m->n_inputs; i++) {
         for (int k = 0; k < m->inputs[i].n_read; k++) {
             struct partition *p = m->inputs[i].partitions.v[k];
 
             p->end = ends[i][k] > p->fetched ? ends[i][k] : p->fetched;
             update_partition(p);
         }
+        renew_goal(&m->inputs[i], asked_ms);
+    }
     return true;
 }
 

@@ -45,3 +45,5 @@ bool sql_merge_refresh(struct sql_merge *m, struct sql_error *e);
 
 struct sql_positions sql_merge_positions(const struct sql_merge *m, struct arena *a, int input);
 int64_t sql_merge_lag(const struct sql_merge *m);
+/* A wall time: the input's records that were committed before it have all been returned. 0: none is known yet. */
+int64_t sql_merge_complete_ms(const struct sql_merge *m, int input);

@@ -603,9 +603,12 @@ static bool check_inputs_after_pause(struct sql_task *t, struct sql_error *e)
 static bool save_positions(struct sql_task *t, struct sql_error *e)
 {
     for (int i = 0; i < t->definition->inputs.n; i++) {
+        const struct sql_source *input = t->definition->inputs.v[i];
         const struct sql_positions current = sql_merge_positions(t->run->driver.merge, &t->scratch, i);
 
-        if (!sql_positions_save(&t->store, &t->run->arena, i, &current, &t->run->saved[i], e))
+        if ((input->is_table && !sql_gap_watch_tombstones(&t->store, &t->scratch, i, input->topic,
+                                                          &t->run->saved[i], t->run->driver.merge, e)) ||
+            !sql_positions_save(&t->store, &t->run->arena, i, &current, &t->run->saved[i], e))
             return false;
     }
     return true;

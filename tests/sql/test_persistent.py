@@ -1,6 +1,7 @@
 """Persistent queries and INSERT, as real processes. An ordinary consumer reads what they have written."""
 import json
 import random
+import re
 import shutil
 from types import SimpleNamespace
 
@@ -145,6 +146,44 @@ def test_a_query_continues_with_a_restored_input_but_not_with_a_new_one(tmp_path
     node.weir("topics --delete --topic orders")
     create_topic(node, "orders", [order] * 3)
     assert process.start().wait() == 1 and "created again" in process.output()
+    node.stop()
+
+
+def test_an_expired_tombstone_is_a_gap_but_a_transactions_marker_is_none(tmp_path):
+    """A reader skips both offsets."""
+    def write(*records):
+        producer.begin_transaction()
+        for key, value in records:
+            producer.produce("stock", value, key)
+        producer.commit_transaction()
+
+    def count_until(n):
+        process.start().wait_for_output("the topic totals")
+        process.wait_until("it has counted all items", lambda: [row.get("ITEMS") for row in query(node, "SELECT * FROM latest('totals')")] == [n])
+        process.stop()
+
+    def is_tombstone_gone():
+        write(("b", '{"n":1}'))  # begins a new segment
+        return not query(node, "SELECT rowoffset FROM records('stock') WHERE rowkey_text = 'a'")
+
+    node = Node(tmp_path / "node", [*FEW_PARTITIONS, "log.cleaner.backoff.ms=100"]).start()
+    node.weir("topics --create --topic stock --partitions 1 --config cleanup.policy=compact --config delete.retention.ms=0")
+    producer, file = clients.producer(node, {"transactional.id": "stock"}), tmp_path / "stock.sql"
+    producer.init_transactions()
+    file.write_text("CREATE TABLE `totals` AS SELECT n, count(*) AS items FROM stock GROUP BY n;")
+    process = Process(tmp_path / "queries", [WEIR, "sql", "--bootstrap-server", node.bootstrap, "--file", file, "--state-dir", tmp_path / "state"])
+    write(("a", '{"n":1}'))
+    count_until(1)
+    write(("b", '{"n":1}'))
+    write(("c", '{"n":1}'))
+    count_until(3)
+    write(("a", None))
+    node.weir("configs --alter --topic stock --add-config segment.ms=1,min.cleanable.dirty.ratio=0")
+    node.wait_until("compaction has removed the tombstone", is_tombstone_gone)
+    assert process.start().wait() == 1 and "delete.retention.ms" in process.output()
+    file.write_text(file.read_text() + re.search("RESUME .*?'.*?'", process.output())[0])
+    write(("d", '{"n":1}'))
+    count_until(4)
     node.stop()
 
 

@@ -343,10 +343,30 @@ void memory_compact(struct sql_cluster *handle, const char *topic, bool remove_t
         map_init(&seen, c->heap, 0);
         for (int i = find_index(p, find_offset(c, p, SQL_LAST_STABLE)) - 1; i >= 0; i--)
             if (!memory_is_committed(&p->v[i]) || map_put(&seen, p->v[i].record.key, p) ||
-                (remove_tombstones && !p->v[i].record.value.p))
+                (remove_tombstones && !p->v[i].record.value.p)) {
+                *vector_add(&c->arena, &p->compacted) = p->v[i].record.offset;
                 vector_remove(p, i, 1);
+            }
         map_drop(&seen);
     }
+}
+
+bool sql_cluster_has_all_offsets(struct sql_cluster *handle, const char *topic, struct sql_range range,
+                                 bool *has_all, struct sql_error *e)
+{
+    MEMORY_LOCK(c, handle);
+    const struct memory_topic *t =
+        memory_call_succeeds(handle, __func__, e) ? require_topic(c, topic, e) : NULL;
+
+    if (!t)
+        return false;
+
+    const struct memory_partition *p = &t->partitions.v[range.partition];
+
+    *has_all = range.start >= p->start;
+    for (int i = 0; i < p->compacted.n; i++)
+        *has_all &= p->compacted.v[i] < range.start || p->compacted.v[i] >= range.end;
+    return true;
 }
 
 /* ---- reading ---- */

@@ -18,8 +18,9 @@ struct memory_record {
 };
 struct memory_partition {
     VECTOR(struct memory_record);
-    int64_t start, end; /* raise `start` to delete records, and `end` to leave a gap in the offsets */
-    bool repeats_last;  /* the next reader at the end gets the last record again, as from a faulty broker */
+    int64_t start, end;        /* raise `start` to delete records, and `end` to leave a gap in the offsets */
+    VECTOR(int64_t) compacted; /* the offsets that memory_compact() has removed */
+    bool repeats_last; /* the next reader at the end gets the last record again, as from a faulty broker */
 };
 struct memory_topic {
     const char *name;

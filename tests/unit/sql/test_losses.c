@@ -271,6 +271,114 @@ TEST_LONG(sql_persistent, gap_is_accepted_exactly_once)
     }
 }
 
+/* ---- tombstones ---- */
+
+#define STOCK "CREATE TABLE `totals` AS SELECT n, count(*) AS items FROM latest('stock') GROUP BY n;"
+
+enum { DAY_MS = 24 * 3600 * 1000 };
+
+static void add_item(struct world *w)
+{
+    memory_append(w->cluster, "stock", 0, -1, "b", "{\"n\":1}");
+}
+
+/* The query has read the items a and b. */
+static struct world *count_stock(void)
+{
+    struct world *w = world_new(1, 0);
+
+    memory_create_topic(w->cluster, "stock", 1);
+    memory_append(w->cluster, "stock", 0, -1, "a", "{\"n\":1}");
+    add_item(w);
+    CHECK_STR(run(w, STOCK), "");
+    return w;
+}
+
+static void lose_tombstone(struct world *w)
+{
+    memory_append(w->cluster, "stock", 0, -1, "a", NULL);
+    add_item(w);
+    w->cluster->now_ms += DAY_MS;
+    memory_compact(w->cluster, "stock", true);
+}
+
+static const bool while_running[] = {false, true};
+
+/* A tombstone that has expired while the query was stopped, or stood still, is a gap. Afterwards a new tombstone removes the key. */
+TEST_EACH(sql_persistent, expired_tombstone_is_a_gap, while_running)
+{
+    struct world *w = count_stock();
+
+    if (*row)
+        w->event = lose_tombstone;
+    else
+        lose_tombstone(w);
+
+    const char *file = accept_gap(w, STOCK);
+
+    CHECK(strstr(w->sql->error.message, "delete.retention.ms"));
+    memory_append(w->cluster, "stock", 0, -1, "a", NULL);
+    CHECK_STR(run(w, file), "");
+    CHECK_STR(run(w, "SELECT items FROM latest('totals')"), "1");
+    world_drop(w);
+}
+
+static void wait_a_day(struct world *w)
+{
+    w->cluster->now_ms += DAY_MS;
+}
+
+static void compact_what_was_read(struct world *w)
+{
+    wait_a_day(w);
+    add_item(w);
+    topic(w, "stock")->partitions.v[0].end++; /* a transaction's marker */
+    memory_compact(w->cluster, "stock", true);
+}
+
+static void compact_unread_records(struct world *w)
+{
+    add_item(w);
+    add_item(w);
+    memory_compact(w->cluster, "stock", false);
+}
+
+static void compact_after_an_idle_day(struct world *w)
+{
+    w->event = wait_a_day;
+    CHECK_STR(run(w, STOCK), "");
+    compact_unread_records(w);
+}
+
+static void (*const harmless[])(struct world *w) = {wait_a_day, compact_what_was_read, compact_unread_records,
+                                                    compact_after_an_idle_day};
+
+/* There is no gap unless the query was behind for delete.retention.ms, and unread offsets are missing too. */
+TEST_EACH(sql_persistent, compaction_alone_is_no_gap, harmless)
+{
+    struct world *w = count_stock();
+
+    (*row)(w);
+    CHECK_STR(run(w, STOCK), "");
+    world_drop(w);
+}
+
+/* One statement covers all that the table has then, however short its delete.retention.ms is. */
+TEST(sql_persistent, lost_tombstones_are_accepted_once)
+{
+    struct world *w = count_stock();
+
+    *vector_add(&w->arena, &topic(w, "stock")->settings) =
+        (struct property){.name = "delete.retention.ms", .value = "0"};
+    lose_tombstone(w);
+
+    const char *file = accept_gap(w, STOCK);
+
+    w->send_ms = 3000;
+    CHECK_STR(run(w, file), "");
+    world_drop(w);
+}
+
 /* ---- topics that are replaced ---- */
 
 static void replace_input_during_pause(struct world *w)

@@ -1,15 +1,20 @@
 /* The rows of the store. Numbers are in decimal, and I is the number of an input that is a table.
  *
  *   #gaps          the text of sql_gap_check.accepted. It is missing until the query accepts a gap
+ *   #results       the id of the results' topic, in base64url. 0.3.0 doesn't write it
+ *   #lost          how many results went to earlier topics of that name; missing: none
  *   #complete I    the wall time at which the query last had all of the table's records, or else began to read them. 0.3.0 doesn't write it
  *   #accepted I P  the offset of partition P before which tombstones may be missing, because such a gap was accepted */
 #include "sql/running/gap.h"
 #include "base/check.h"
 #include "base/text/text.h"
+#include "sql/running/sink.h"
 #include <inttypes.h>
 #include <sys/param.h>
 
 #define GAPS_KEY     "#gaps"
+#define RESULTS_KEY  "#results"
+#define LOST_KEY     "#lost"
 #define COMPLETE_KEY "#complete %d"
 #define ACCEPTED_KEY "#accepted %d %d"
 
@@ -296,6 +301,41 @@ bool sql_gap_watch_tombstones(struct sql_store *s, struct arena *a, int input, c
            put_number(s, a, key, complete_ms, e);
 }
 
+/* ---- results ---- */
+
+/* Puts the rows for the topic that exists now. They are committed only if there is no gap, or if it is accepted. */
+static bool check_results(struct gap *g, struct sql_gap_check *c, struct sql_error *e)
+{
+    const struct sql_source *sink = c->log->query->sink;
+    const bool has_id = !uuid_is_zero(c->results_id.uuid);
+    char id[UUID_TEXT_LEN + 1];
+    struct sql_offsets ends;
+    const char *stored;
+    int64_t lost;
+
+    uuid_text(c->results_id.uuid, id);
+    if (!sql_store_get(c->store, c->arena, RESULTS_KEY, &stored, e) ||
+        !load_number(c->store, c->arena, LOST_KEY, &lost, e) ||
+        !sql_cluster_list_offsets(g->cluster, c->arena, sink->topic, SQL_LAST_STABLE, &ends, e))
+        return false;
+
+    if (has_id && stored && strcmp(id, stored) == 0)
+        return true;
+    if (has_id && !sql_store_put(c->store, RESULTS_KEY, id, e))
+        return false;
+
+    const bool is_new = (has_id && stored && !c->results_id.may_be_restored) || (ends.n > 0 && ends.sum == 0);
+
+    if (!is_new || c->written == lost)
+        return true;
+    add_loss(
+        g, "the topic %s was deleted and created again, so it lacks the results that the query has written%s",
+        sink->topic, sink->is_table ? "; a key comes back only with its next change" : "");
+    add_to_hash(g, SLICE(id));
+    return put_number(c->store, c->arena, LOST_KEY, c->written, e) &&
+           sql_store_put(c->store, SQL_PARTITIONS_KEY, NULL, e);
+}
+
 /* ---- naming and accepting ---- */
 
 static bool identify_topic(struct sql_gap_check *c, int index, struct input *in, struct sql_error *e)
@@ -367,6 +407,8 @@ bool sql_gap_settle(struct sql_gap_check *c, struct sql_error *e)
             return false;
         add_to_name(&g, &inputs[i], c->topic_ids[i]);
     }
+    if (!check_results(&g, c, e))
+        return false;
     if (g.losses.n == 0)
         return true;
 

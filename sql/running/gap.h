@@ -1,6 +1,6 @@
 /* A gap is input that a persistent query can no longer read: retention has deleted records before the query read them, or a topic no longer
  * has the records that the query has read, or compaction may have removed a table's tombstones before the query read them. The query stops
- * at a gap, until RESUME … ACCEPT GAP 'name' lets it go on with its state.
+ * at a gap, until RESUME … ACCEPT GAP 'name' lets it go on with its state. Results that were deleted with their topic are a gap, too.
  *
  * 1. A gap's name is a hash of where the query stands, of which topics are new, of which partitions have changed or gone, and of the gaps that
  *    it has accepted before. So the name stays while retention makes the gap longer, and it fits no other loss and no later gap.
@@ -20,9 +20,11 @@ struct sql_gap_check {
     bool is_in_catalog;
     struct sql_positions *positions;
     struct uuid *topic_ids;
+    struct sql_topic_id results_id;
+    int64_t written;      /* the count of all its results */
     const char *accepted; /* describes the gaps that the query has accepted, the newest first; NULL: none */
 };
-/* Finds the topics' ids. At an accepted gap it moves the positions, and commits. At any other gap it fails, and names the statement. */
+/* Finds the inputs' ids, and puts that of the results. At an accepted gap it moves the positions, and commits. At any other gap it fails, and names the statement. */
 bool sql_gap_settle(struct sql_gap_check *c, struct sql_error *e);
 
 /* For a query that runs. Fails with a retriable error if there is a gap, so that the next start decides from what is committed. */

@@ -75,6 +75,23 @@ static bool match_columns(struct sql_sink *s, struct sql_error *e)
     return fits || sql_fail(e, "the query's columns don't fit those of %s", s->source->name);
 }
 
+static bool count_partitions(const struct sql_sink *s, int32_t *partitions, struct sql_error *e)
+{
+    if (!sql_cluster_count_partitions(s->driver->runner->cluster, s->source->topic, partitions, e))
+        return false;
+    if (*partitions > 0)
+        return true;
+    sql_fail(e,
+             "there is no topic %s for the results. If it was deleted, run `weir topics --create --topic "
+             "%s%s`; the query then says how to go on",
+             s->source->topic, s->source->topic,
+             !s->source->is_table     ? ""
+             : s->source->window.kind ? " --config cleanup.policy=compact,delete"
+                                      : " --config cleanup.policy=compact");
+    e->retriable = true; /* this broker may not know a new topic yet */
+    return false;
+}
+
 bool sql_sink_open(struct sql_sink *s, const struct sql_source *source, struct sql_driver *driver,
                    struct sql_error *e)
 {
@@ -83,12 +100,24 @@ bool sql_sink_open(struct sql_sink *s, const struct sql_source *source, struct s
     *s = (struct sql_sink){
         .source = source, .driver = driver, .encoder = sql_encoder_new(r->heap, r->cluster, source)};
     arena_init(&s->scratch, r->heap, SIZE_MAX);
-    if (!match_columns(s, e) || !sql_cluster_count_partitions(r->cluster, source->topic, &s->partitions, e))
+    return match_columns(s, e) &&
+           sql_cluster_find_topic_id(r->cluster, source->topic, SQL_ANY_BROKER, &s->topic_id, e) &&
+           count_partitions(s, &s->partitions, e) && read_limits(s, r->cluster, e);
+}
+
+bool sql_sink_confirm_topic(const struct sql_sink *s, struct sql_error *e)
+{
+    struct sql_topic_id now;
+    int32_t partitions;
+
+    if (!sql_cluster_find_topic_id(s->driver->runner->cluster, s->source->topic, SQL_ANY_BROKER, &now, e))
         return false;
-    if (s->partitions > 0)
-        return read_limits(s, r->cluster, e);
-    sql_fail(e, "there is no topic %s for the results", source->topic);
-    e->retriable = true; /* this broker may not know a new topic yet */
+    if (uuid_is_zero(now.uuid))
+        return count_partitions(s, &partitions, e);
+    if (uuid_eq(now.uuid, s->topic_id.uuid))
+        return true;
+    sql_fail(e, "the topic %s has a new id", s->source->topic);
+    e->retriable = true; /* the next start decides, from what is committed */
     return false;
 }
 

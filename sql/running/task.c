@@ -25,11 +25,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define FIRST_KEY      "#first"
-#define CURRENT_KEY    "#current"
-#define LAYOUT_KEY     "#layout"
-#define PARTITIONS_KEY "#partitions"
-#define COUNTS_KEY     "#counts"
+#define FIRST_KEY   "#first"
+#define CURRENT_KEY "#current"
+#define LAYOUT_KEY  "#layout"
+#define COUNTS_KEY  "#counts"
 
 #define UNFINISHED_LINE "unfinished work, version 1\n"
 
@@ -352,23 +351,24 @@ static bool load_counts(struct sql_task *t, struct sql_error *e)
             sql_store_fail_for_good(&t->store, e, "the state has invalid counts"));
 }
 
-/* Checks that the state and the topic of the results belong together. */
+/* Checks that the results have a state. gap.h checks that the state has its results. */
 static bool check_results(struct sql_task *t, struct sql_error *e)
 {
     const char *topic = t->definition->sink->topic, *first;
     struct sql_offsets starts, ends;
 
-    if (!sql_store_get(&t->store, &t->scratch, FIRST_KEY, &first, e) ||
-        !sql_cluster_list_offsets(t->runner.cluster, &t->scratch, topic, SQL_LOG_START, &starts, e) ||
+    if (!sql_store_get(&t->store, &t->scratch, FIRST_KEY, &first, e))
+        return false;
+    if (first || !t->options.needs_empty_sink || sql_is_insert_query(t->definition))
+        return true;
+    if (!sql_cluster_list_offsets(t->runner.cluster, &t->scratch, topic, SQL_LOG_START, &starts, e) ||
         !sql_cluster_list_offsets(t->runner.cluster, &t->scratch, topic, SQL_LAST_STABLE, &ends, e))
         return false;
-    if (!first && t->options.needs_empty_sink && ends.sum > starts.sum && !sql_is_insert_query(t->definition))
+    if (ends.sum > starts.sum)
         return sql_fail(e,
                         "the topic %s has records already, and %s has no state that belongs to them. Write "
                         "to another topic, or delete both to start over",
                         topic, t->store.topic);
-    if (t->run->driver.counts.written > 0 && ends.sum == 0)
-        return sql_store_fail_for_good(&t->store, e, "the topic of the results was deleted");
     return true;
 }
 
@@ -378,7 +378,7 @@ static bool settle_partitions(struct sql_task *t, struct sql_error *e)
     const char *text = arena_printf(&t->scratch, "%d", sink->partitions);
     int64_t at_first;
 
-    if (!settle_row(t, PARTITIONS_KEY, &text, e))
+    if (!settle_row(t, SQL_PARTITIONS_KEY, &text, e))
         return false;
     if (sink->source->is_table && slice_int(SLICE(text), 1, sink->partitions, &at_first))
         sink->partitions = (int32_t)at_first;
@@ -410,7 +410,9 @@ static bool open_inputs(struct sql_task *t, const struct sql_definition *first, 
                                   .arena = &t->scratch,
                                   .is_in_catalog = t->options.is_in_catalog,
                                   .positions = starts,
-                                  .topic_ids = run->topic_ids};
+                                  .topic_ids = run->topic_ids,
+                                  .results_id = run->sink.topic_id,
+                                  .written = run->driver.counts.written};
 
     if (!sql_gap_settle(&check, e))
         return false;
@@ -481,7 +483,7 @@ bool sql_task_start(struct sql_task *t, struct sql_error *e)
     struct run *run = t->run;
 
     if (!load_counts(t, e) || !check_results(t, e) || !settle_definition(t, &first, e) ||
-        !settle_partitions(t, e) || !commit_rows(t, e) || !open_inputs(t, first, e))
+        !open_inputs(t, first, e) || !settle_partitions(t, e) || !commit_rows(t, e))
         return false;
     run->is_sound = true;
     note_progress(t);
@@ -628,7 +630,7 @@ static bool confirm_topic_ids(struct sql_task *t, struct sql_error *e)
         if (!sql_positions_confirm_id(&t->store, &t->scratch, i, t->definition->inputs.v[i]->topic,
                                       t->run->topic_ids[i], e))
             return false;
-    return true;
+    return sql_sink_confirm_topic(&t->run->sink, e);
 }
 
 static void assert_may_commit(struct sql_task *t)
@@ -683,7 +685,7 @@ static bool commit(struct sql_task *t, struct sql_error *e)
         note_progress(t);
     } else if (now_ms(t) < run->owner_due_ms) {
         return true;
-    } else if (!sql_store_check_owner(&t->store, e)) {
+    } else if (!sql_store_check_owner(&t->store, e) || !sql_sink_confirm_topic(&run->sink, e)) {
         return false;
     }
     run->owner_due_ms = now_ms(t) + OWNER_CHECK_MS;

@@ -411,6 +411,78 @@ TEST(sql_persistent, input_id_is_checked_before_each_commit)
     world_drop(w);
 }
 
+static void replace_results(struct world *w)
+{
+    delete_results(w);
+    memory_create_topic(w->cluster, "totals", 1);
+    memory_append(w->cluster, "totals", 0, -1, "other", "{\"N\":0}");
+}
+
+static void replace_results_and_order(struct world *w)
+{
+    replace_results(w);
+    memory_create_topic(w->cluster, "totals", 2);
+    add_orders(w, 1);
+}
+
+static const struct {
+    void (*change)(struct world *w);
+    bool is_running;
+} lost_results[] = {{empty_results, false},
+                    {replace_results, false},
+                    {empty_results, true},
+                    {replace_results_and_order, true}};
+
+/* Results that are lost with their topic are a gap. After the statement the query starts again and again, and has kept its totals. */
+TEST_EACH(sql_persistent, new_topic_of_the_results_is_a_gap, lost_results)
+{
+    struct world *w = world_new(1, 10);
+
+    CHECK_STR(run(w, TOTALS), "");
+    if (row->is_running)
+        w->event = row->change;
+    else
+        row->change(w);
+
+    const char *file = accept_gap(w, TOTALS);
+
+    CHECK(strstr(w->sql->error.message, "lacks the results"));
+    CHECK_STR(run(w, file), "");
+    memory_append(w->cluster, "orders", 0, -1, NULL, "{\"shop\":\"s0\"}");
+    CHECK_STR(run(w, TOTALS), "");
+    CHECK_STR(run(w, "SELECT n FROM latest('totals') WHERE rowkey_text = 's0'"), "2");
+    world_drop(w);
+}
+
+/* Also a query that has nothing to write notices it, and says what to do. */
+TEST(sql_persistent, deleted_topic_of_the_results_is_reported)
+{
+    struct world *w = world_new(1, 10);
+
+    w->event = delete_results;
+    run(w, TOTALS);
+    CHECK(
+        strstr((const char *)w->sql->notices.p, "--create --topic totals --config cleanup.policy=compact`"));
+    world_drop(w);
+}
+
+static void restore_results(struct world *w)
+{
+    topic(w, "totals")->id.b[15]++;
+    topic(w, "totals")->is_restored = true;
+    add_orders(w, 4);
+}
+
+TEST(sql_persistent, query_continues_with_restored_results)
+{
+    struct world *w = world_new(1, 10);
+
+    w->event = restore_results;
+    CHECK_STR(run(w, TOTALS), "");
+    check_totals(w);
+    world_drop(w);
+}
+
 /* A query follows its input through a restore, which changes the id. */
 TEST(sql_persistent, query_continues_with_a_restored_input)
 {

@@ -737,7 +737,7 @@ TEST(sql_persistent, stored_records_keep_their_format)
     CHECK_STR(
         run(w, "SELECT rowkey_text, rowvalue_text FROM latest('_weir-sql-A') WHERE rowkey_text != "
                "'#owner' ORDER BY 1"),
-        "#checkpoint|2 8de83f1acccfcb06; #counts|1 1 0 0 0 0; #first|{\"version\":1,\"id\":\"CSA"
+        "#checkpoint|2 12e3d231eede3e3d; #counts|1 1 0 0 0 0; #first|{\"version\":1,\"id\":\"CSA"
         "S_A_1\",\"stateTopic\":\"_weir-sql-A\",\"text\":\"CREATE STREAM a AS SELECT id FROM s\",\""
         "creator\":null,\"creatorHost\":null,\"types\":{},\"inputs\":[{\"version\":1,\"name\":\"S\",\"t"
         "opic\":\"orders\",\"key\":{\"format\":\"KAFKA\",\"unwrapped\":true},\"value\":{\"format\":\"JSON"
@@ -746,7 +746,8 @@ TEST(sql_persistent, stored_records_keep_their_format)
         "rmat\":\"JSON\"},\"columns\":[{\"name\":\"ID\",\"type\":\"INTEGER\"}]},\"settings\":{\"auto.offs"
         "et.reset\":\"earliest\"},\"starts\":[],\"wideTypes\":true}; #layout|version 1\nread topic orders as "
         "a str"
-        "eam\n; #partitions|2; #position 0 0|1 0 4b8e6d8dff509ef4; #position 0 1|0 -1 0; #topic "
+        "eam\n; #partitions|2; #position 0 0|1 0 4b8e6d8dff509ef4; #position 0 1|0 -1 0; "
+        "#results|AgAAAAAAAAAAAAAAAAAAAA; #topic "
         "0|AQAAAAAAAAAAAAAAAAAAAA");
     CHECK_STR(run(w, "SELECT rowkey_text, regexp_replace(rowvalue_text, '[0-9]{13}', '1') FROM "
                      "latest('_weir-sql-default_-status')"),

@@ -2,6 +2,7 @@
 #include "base/containers/map.h"
 #include "base/text/text.h"
 #include "metadata/topic_name.h"
+#include "sql/running/reporter.h"
 #include "sql/running/sink.h"
 #include "sql/service/service.h"
 #include "sql/statements/statements.h"
@@ -421,7 +422,24 @@ bool sql_commit_removals(struct sql_run *r, const char *message)
     return true;
 }
 
-/* Only the query knows whether it stands at that gap. It starts again, because its definition changes. */
+/* Only the query knows at which gap it stands, so this goes by its last error. A file's query has none before it starts. */
+static bool check_gap_name(struct sql_run *r, const struct sql_definition *d, const char *name)
+{
+    struct sql_reports reports;
+
+    if (r->session->is_private)
+        return true;
+    if (!sql_reports_read(r->cluster, r->arena, r->session->options.service_id, &reports, r->e))
+        return r->e->is_denied;
+    return strstr(sql_status_find(&reports, d->state_topic)->error ?: "",
+                  arena_printf(r->arena, "ACCEPT GAP '%s'", name)) ||
+           sql_fail_at(r->e, r->statement->text,
+                       "%s hasn't stopped at a gap named '%s'; copy the statement from the query's error, "
+                       "which SHOW QUERIES shows. A paused query needs a plain RESUME first",
+                       d->id, name);
+}
+
+/* The query starts again, because its definition changes, and checks the name once more. */
 static bool accept_gap(struct sql_run *r)
 {
     const char *name = r->statement->value;
@@ -436,6 +454,8 @@ static bool accept_gap(struct sql_run *r)
 
     struct sql_definition *d = sql_definition_copy(r->arena, query->definition);
 
+    if (!check_gap_name(r, d, name))
+        return false;
     d->accepted_gap = name;
     sql_add_edit(r, (struct sql_edit){SQL_EDIT_QUERY, d->id, .definition = d});
     sql_add_edit(r, (struct sql_edit){.kind = SQL_EDIT_RESUME, .name = d->id});

@@ -213,7 +213,7 @@ TEST(sql_service, failing_query_is_tried_again)
     world_drop(&w);
 }
 
-/* SHOW QUERIES has the statement that accepts a gap, and afterwards the gap. */
+/* SHOW QUERIES has the statement that accepts a gap, and afterwards the gap. Another name is refused. */
 TEST(sql_service, query_goes_on_behind_an_accepted_gap)
 {
     struct world w;
@@ -229,6 +229,7 @@ TEST(sql_service, query_goes_on_behind_an_accepted_gap)
     AWAIT(&w, count(&w, SQL_QUERY_ERROR, "a", 1, 2) == QUERIES);
     CHECK_EQ(sscanf(strstr(sql_world_run(w.sql, "SHOW QUERIES"), "RESUME CSAS_Q0_1"), "%63[^.]", statement),
              1);
+    CHECK(strstr(sql_world_run(w.sql, "RESUME CSAS_Q0_1 ACCEPT GAP '0123abcd'"), "hasn't stopped at a gap"));
     run(&w, statement);
     AWAIT(&w, count(&w, SQL_QUERY_RUNNING, "a", 2, 0) == 1);
     CHECK(strstr(sql_world_run(w.sql, "SHOW QUERIES EXTENDED"), "': the offsets 1 to 1 of partition 0 of s"));

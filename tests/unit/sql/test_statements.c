@@ -370,6 +370,9 @@ TEST_EACH(sql_statements, nothing_is_read_or_changed_without_the_right, needs)
 
     sql_engine_reset(w->engine, &creator.caller);
     RUN(w, STREAM COPY "CREATE TYPE id AS INT");
+    memory_append(
+        w->cluster, "_weir-sql-default_-status", 0, -1, image_of(w)->queries.v[0].definition->state_topic,
+        "{\"version\":1,\"id\":\"CSAS_C_1\",\"state\":\"ERROR\",\"error\":\"ACCEPT GAP '0123abcd'\"}");
     const int64_t before = count_topics_and_records(w->cluster);
     sql_engine_reset(w->engine, &limited.caller);
     sql_world_run(w, row->sql);

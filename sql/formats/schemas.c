@@ -160,10 +160,12 @@ bool sql_type_covers(struct arena *a, const struct sql_type *whole, const struct
 static bool has_no_rules(struct arena *a, const struct sql_source *source, enum sql_column_part part,
                          const struct sql_schema *schema, struct sql_error *e)
 {
-    return !schema->has_rules || sql_fail(e,
-                                          "the schema with the id %d of %s has rules, which weir doesn't "
-                                          "run. Write with one of Confluent's serializers",
-                                          schema->id, sql_part_subject(a, source, part));
+    return !schema->has_rules ||
+           sql_fail(e,
+                    "the schema with the id %d of %s has rules, which weir doesn't "
+                    "run. Write with one of Confluent's serializers, or register a version with \"ruleSet\": "
+                    "{}; a persistent query waits for that, and then goes on",
+                    schema->id, sql_part_subject(a, source, part));
 }
 
 static bool add_schema(struct sql_cluster *c, struct arena *a, const struct sql_source *source,

@@ -8,6 +8,7 @@
 #include <sys/param.h>
 
 enum { DEFAULT_RETENTION_MS = 7 * 24 * 3600 * 1000 }; /* Kafka's */
+enum { BROKERS_WAIT_MS = 3000 };
 
 /* ---- upgrades ---- */
 
@@ -105,6 +106,18 @@ static bool choose_retention(struct sql_run *r, const struct sql_source *source,
     return true;
 }
 
+/* Each request may go to another broker, and the next statement must find a new topic. A broker that is down only delays this one. */
+static bool await_brokers(struct sql_run *r, const char *topic)
+{
+    sql_cluster_limit_waiting(r->cluster, BROKERS_WAIT_MS);
+
+    const bool ok =
+        sql_cluster_find_topic_id(r->cluster, topic, SQL_ALL_BROKERS, &(struct sql_topic_id){0}, r->e);
+
+    sql_cluster_limit_waiting(r->cluster, 0);
+    return ok || r->e->retriable;
+}
+
 static bool create_topic(struct sql_run *r, const struct sql_source *source, const struct sql_source *input)
 {
     const char *policy = !source->is_table ? "delete" : source->window.kind ? "compact,delete" : "compact";
@@ -131,7 +144,7 @@ static bool create_topic(struct sql_run *r, const struct sql_source *source, con
     const struct sql_topic topic = {source->topic, source->partitions ? source->partitions : model.partitions,
                                     .replicas = source->replicas ? source->replicas : model.replicas};
 
-    return sql_cluster_create_topic(r->cluster, &topic, &settings, r->e);
+    return sql_cluster_create_topic(r->cluster, &topic, &settings, r->e) && await_brokers(r, topic.name);
 }
 
 static bool ensure_topic(struct sql_run *r, const struct sql_source *source, const struct sql_source *input)

@@ -92,9 +92,10 @@ int64_t sql_cluster_quota_wait_ms(struct sql_cluster *handle)
     return handle->has_payer && c->over_quota_until_ms > c->now_ms ? c->over_quota_until_ms - c->now_ms : 0;
 }
 
-/* No call waits. */
+/* Only sql_cluster_find_topic_id() waits. */
 void sql_cluster_limit_waiting(struct sql_cluster *c, int limit_ms)
 {
+    c->limit_ms = limit_ms;
 }
 
 int64_t sql_cluster_wall_ms(struct sql_cluster *handle)
@@ -223,6 +224,11 @@ bool sql_cluster_find_topic_id(struct sql_cluster *handle, const char *topic, en
     MEMORY_LOCK(c, handle);
     const struct memory_topic *t = memory_find_topic(c, topic);
 
+    if (t && asked == SQL_ALL_BROKERS && t->listed_from_ms > c->now_ms) {
+        if (handle->limit_ms > 0 && t->listed_from_ms > c->now_ms + handle->limit_ms)
+            return fail_retriable(e, "the brokers disagree");
+        c->now_ms = t->listed_from_ms;
+    }
     *id = t ? (struct sql_topic_id){t->id, t->is_restored} : (struct sql_topic_id){0};
     return memory_call_succeeds(handle, __func__, e);
 }

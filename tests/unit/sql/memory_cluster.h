@@ -3,7 +3,7 @@
  * The seed decides how readers interleave partitions, when they have to wait, and how late commit markers arrive. Time passes only in
  * sql_cluster_wait(), and by 1 ms for each hundred records read. Tests may read and set the fields of the struct.
  *
- * A fork has only its own `interrupted`; all else is in `root`, behind a lock that each function takes. A wait of a fork takes a real
+ * A fork has only its own `interrupted` and `limit_ms`; all else is in `root`, behind a lock that each function takes. A wait of a fork takes a real
  * millisecond, moves the clock by at most 10 ms, and calls no `on_idle`. */
 #pragma once
 #include "sql/common/cluster.h"
@@ -65,7 +65,7 @@ struct sql_cluster {
     VECTOR(struct memory_transaction *) ended; /* the last one of each id */
     struct memory_registry *registry;          /* in the arena */
     bool reader_was_delayed;
-    int idle_waits;
+    int idle_waits, limit_ms;
 };
 
 struct sql_cluster *memory_cluster_new(struct heap *heap, uint64_t seed);

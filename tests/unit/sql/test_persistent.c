@@ -677,6 +677,16 @@ TEST(sql_persistent, chained_query_sees_the_whole_history)
     }
 }
 
+/* A statement finds the topic that the one before it has created, also if one broker learns of it late. */
+TEST(sql_persistent, chained_query_finds_a_new_topic)
+{
+    struct world *w = world_new(1, 4);
+
+    w->cluster->listing_delay_ms = 300;
+    CHECK_STR(run(w, BIG "CREATE TABLE shops AS SELECT shop, count(*) AS n FROM `big` GROUP BY shop;"), "");
+    world_drop(w);
+}
+
 /* Compaction removes a key's old rows only within a partition. */
 TEST(sql_persistent, key_of_a_table_keeps_its_partition_when_the_topic_grows)
 {

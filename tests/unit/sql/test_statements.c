@@ -196,7 +196,8 @@ TEST(sql_statements, state_has_the_replicas_of_results_that_a_broker_lists_late)
 
     memory_find_topic(w->cluster, "orders")->replicas = 3;
     RUN(w, STREAM);
-    w->cluster->listing_delay_ms = 300;
+    w->cluster->on_idle = keep_waiting;
+    w->cluster->listing_delay_ms = 5000; /* longer than a creation waits for all brokers */
     RUN(w, COUNTS);
     CHECK_EQ(memory_find_topic(w->cluster, image_of(w)->queries.v[0].definition->state_topic)->replicas, 3);
 }

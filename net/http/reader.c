@@ -64,14 +64,15 @@ struct http_reader {
     size_t bytes_read;
     const uint8_t *unchecked; /* the first byte of the input that check_lines() hasn't seen */
     enum { IN_LINE, AFTER_CR, AFTER_LF, AFTER_DATA } line;
+    bool expects_size; /* of a chunk: all bytes up to a ';' or the end of the next line that isn't empty */
     enum http_read_result result;
 };
 
 enum { CONTINUE = 0, FAIL = -1 };
 
 /* All of a request but the data of its body is lines. A line ends with CR LF, has neither byte elsewhere, and doesn't begin with a blank.
- * The data of a chunk is followed by CR LF. The parsers allow more, and a proxy that reads such bytes in another way sees other requests
- * than this server does (RFC 9112, 11.2). */
+ * The size of a chunk has only digits, and its data is followed by CR LF. The parsers allow more, and a proxy that reads such bytes in
+ * another way sees other requests than this server does (RFC 9112, 11.2). */
 static bool check_lines(struct http_reader *r, const uint8_t *end)
 {
     for (; r->unchecked < end; r->unchecked++) {
@@ -79,6 +80,9 @@ static bool check_lines(struct http_reader *r, const uint8_t *end)
 
         if ((c == '\n') != (r->line == AFTER_CR) || (r->line == AFTER_DATA && c != '\r') ||
             (r->line == AFTER_LF && (c == ' ' || c == '\t')))
+            return false;
+        r->expects_size &= c != ';' && !(c == '\r' && r->line == IN_LINE);
+        if (r->expects_size && c != '\r' && c != '\n' && hex_digit(c) < 0)
             return false;
         r->line = c == '\r' ? AFTER_CR : c == '\n' ? AFTER_LF : IN_LINE;
     }
@@ -132,7 +136,8 @@ static int on_head_complete(http_parser *p)
     bytes_drop(&r->headers);
 
     const struct slice coding = http_header(request, "Transfer-Encoding");
-    if (coding.p && !slice_is_caseless(coding, "chunked"))
+    if (coding.p && (!slice_is_caseless(coding, "chunked") || p->http_minor == 0 ||
+                     http_count_headers(request, "Transfer-Encoding") > 1))
         return FAIL;
     p->upgrade = false; /* the body of a request that offers HTTP/2 is still HTTP/1.1 */
     r->framing.is_http_1_1 = p->http_minor > 0;
@@ -151,6 +156,7 @@ static int on_body(http_parser *p, const char *at, size_t len)
         return FAIL;
     r->unchecked += len;
     r->line = len > 0 ? AFTER_DATA : r->line;
+    r->expects_size |= len > 0;
     bytes_add(r->body, at, len);
     return CONTINUE;
 }
@@ -210,6 +216,7 @@ enum http_read_result http_read(struct http_reader *r, struct slice *in, size_t 
         return r->result = READ_MALFORMED;
     *in = slice_of(in->p + used, in->len - used);
     r->bytes_read += used;
+    r->expects_size |= r->result == READ_HEAD;
     if (r->place != AFTER_HEAD && r->bytes_read == head_max)
         r->result = READ_TOO_LONG;
     return r->result;

@@ -87,9 +87,11 @@ static bool is_new_topic(const struct input *in, const bool *differs)
     return in->identity != ID_SAME && (has_changed || (in->identity == ID_NEW && has_read));
 }
 
+/* In a partition that was added since, the query stands at offset 0. */
 static struct sql_position pass_partition(struct gap *g, const struct input *in, int i, bool differs)
 {
-    const struct sql_position old = in->positions->v[i];
+    const struct sql_position old =
+        i < in->positions->n ? in->positions->v[i] : (struct sql_position){.last_offset = -1};
     const int64_t next = MAX(in->starts.v[i], MIN(old.next_offset, in->ends.v[i]));
 
     if (differs || next < old.next_offset)
@@ -140,10 +142,10 @@ static bool find_losses(struct gap *g, struct input *in, struct sql_error *e)
     else if (in->ends.n < in->positions->n)
         add_loss(g, "the topic %s has %d partitions, but the query has read %d", in->topic, in->ends.n,
                  in->positions->n);
-    for (int i = 0; i < in->ends.n && (in->is_new || i < in->positions->n); i++)
+    for (int i = 0; i < in->ends.n; i++)
         *vector_add(g->arena, &in->behind) =
             in->is_new ? (struct sql_position){.next_offset = in->starts.v[i], .last_offset = -1}
-                       : pass_partition(g, in, i, differs[i]);
+                       : pass_partition(g, in, i, i < in->positions->n && differs[i]);
     return true;
 }
 
@@ -356,7 +358,8 @@ static bool identify_topic(struct sql_gap_check *c, int index, struct input *in,
 static void add_to_name(struct gap *g, const struct input *in, struct uuid id)
 {
     add_to_hash(g, in->is_new ? slice_of(id.b, sizeof(id.b))
-                              : SLICE(arena_printf(g->arena, "%d partitions remain", in->behind.n)));
+                              : SLICE(arena_printf(g->arena, "%d partitions remain",
+                                                   MIN(in->behind.n, in->positions->n))));
     for (int i = 0; i < in->positions->n; i++)
         add_to_hash(g, SLICE(arena_printf(g->arena, "%" PRId64 " %" PRIx64, in->positions->v[i].next_offset,
                                           in->positions->v[i].last_hash)));

@@ -139,6 +139,14 @@ static void shrink_input(struct world *w)
     memory_append(w->cluster, "orders", 0, -1, NULL, "{\"shop\":\"s0\"}");
 }
 
+static void delete_in_new_partition(struct world *w)
+{
+    memory_create_topic(w->cluster, "orders", 4);
+    for (int i = 0; i < 3; i++)
+        memory_append(w->cluster, "orders", 3, -1, NULL, "{\"shop\":\"s0\"}");
+    topic(w, "orders")->partitions.v[3].start = 2;
+}
+
 /* The backup lacked the last record of one partition. */
 static void restore_shorter_input(struct world *w)
 {
@@ -154,6 +162,7 @@ static const struct {
     const char *logged;
 } gaps[] = {
     {delete_unread_input, 13, "offsets 5 to 5 of partition 1 of orders"},
+    {delete_in_new_partition, 11, "offsets 0 to 1 of partition 3 of orders"},
     {empty_input, 10, "created again"},
     {replace_input, 40, "created again"},
     {change_input_id, 24, "created again"},

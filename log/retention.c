@@ -248,6 +248,9 @@ static enum err choose_segments(struct log_task *task, enum err err)
     task->needs_reindex |= log_awaits_reindex(log); /* log_start_set() may have deleted damage */
     if (r->removed < r->chosen)
         return sync_records(task, E_OK);
+    if (log->config->tiered !=
+        r->was_tiered) /* `up_to` may be the high watermark, and local retention would delete the only copy */
+        return E_OK;
     for (int64_t size = log_size(log); !(err = find_deletion_reason(r, log, n, size, &why)) && why; n++) {
         if (n > 0 && n + 1 == log->segments_n)
             break;
@@ -271,7 +274,7 @@ static enum err choose_segments(struct log_task *task, enum err err)
 
 void log_retention_init(struct log_retention *r, struct log *log, int64_t now_ms, int64_t up_to)
 {
-    *r = (struct log_retention){.now_ms = now_ms, .up_to = up_to};
+    *r = (struct log_retention){.now_ms = now_ms, .up_to = up_to, .was_tiered = log->config->tiered};
     log_task_init(&r->task, log, "retention", choose_segments);
 }
 

@@ -2,7 +2,8 @@
  * It is a task (task.h). No segment that reaches past `up_to` is deleted.
  *
  * A tiered log goes by local.retention.ms and local.retention.bytes, and only offloads its segments (past.h). The caller keeps `up_to` within
- * what the bucket has. An active segment that is due is rolled, so that it can be uploaded. */
+ * what the bucket has. An active segment that is due is rolled, so that it can be uploaded. If tiering is turned on or off while a task
+ * runs, the task chooses no more segments. */
 #pragma once
 #include "log/task.h"
 
@@ -10,6 +11,7 @@ struct log_retention {
     struct log_task task;
     int64_t now_ms;
     int64_t up_to;
+    bool was_tiered; /* when the caller chose `up_to` */
     int64_t new_start;
     int chosen;  /* segments */
     int removed; /* segments so far */

@@ -3,6 +3,7 @@
 #include "log/log_internal.h"
 #include "log/past.h"
 #include "log/producers/snapshot_files.h"
+#include "log/retention.h"
 #include "tests/unit/log/fault_sweep.h"
 #include "tests/unit/log/log_world.h"
 #include <stdlib.h>
@@ -216,6 +217,26 @@ static void expire_in_total(struct past_run *r, struct log_world *w)
 TEST(log_past, total_retention_is_left_to_the_tier)
 {
     with_log(expire_in_total);
+}
+
+static void turn_tiering_on_during_retention(struct past_run *r, struct log_world *w)
+{
+    struct log_retention retention;
+
+    w->config.tiered = false;
+    CHECK_OK(log_start_set(w->log, w->base[TIERED], log_end(w->log)));
+    log_retention_init(&retention, w->log, 5000, log_end(w->log));
+    CHECK_EQ(log_task_advance(&retention.task, 5000), E_PENDING);
+    log_task_work(&retention.task);
+    w->config.tiered = true;
+    CHECK_OK(log_task_run(&retention.task, 5000));
+    CHECK_EQ(log_start(w->log), w->base[TIERED]);
+}
+
+/* If tiering is turned on while retention runs, local.retention.bytes deletes nothing, because the bucket has nothing yet. */
+TEST(log_past, retention_that_began_without_tiering_offloads_nothing)
+{
+    with_log(turn_tiering_on_during_retention);
 }
 
 static void lose_snapshot(struct past_run *r, struct log_world *w)

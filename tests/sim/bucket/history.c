@@ -96,8 +96,12 @@ struct sent_record *history_add_record(struct bucket_history *h, struct known_lo
     return r;
 }
 
+enum { OFFSET_MAX = 1 << 20 };
+
 static struct known_offset *offset_of(struct bucket_history *h, struct known_log *log, int64_t offset)
 {
+    DEMAND(h, log->name, offset < OFFSET_MAX, "a reader gets offset %" PRId64 ", which nobody has written",
+           offset);
     while (log->offsets.n <= offset)
         vector_add(&h->arena, &log->offsets)->epoch = -1;
     return &log->offsets.v[offset];

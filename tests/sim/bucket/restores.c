@@ -538,7 +538,9 @@ void bucket_restore_topic(struct bucket_world *w)
         r.point = w->judge.points.v[bucket_world_below(w, w->judge.points.n)];
         log = h->logs.v[bucket_world_below(w, h->logs.n)];
     } while (!judged_point_find(&r.point, log) || log->topic == RISKY || r.point.object->harmed_ns ||
-             r.point.object->receipt->harmed_ns || judged_point_find_loss(&w->judge, &r.point, &log->id));
+             r.point.object->receipt->harmed_ns ||
+             judged_point_find_loss(&w->judge, &r.point, &w->judge.offsets_topic) ||
+             judged_point_find_loss(&w->judge, &r.point, &log->id));
     r.topic = log->topic;
     w->damages = false;
     w->hardships = 0;

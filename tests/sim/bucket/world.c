@@ -248,6 +248,8 @@ const char *bucket_world_find_unswept(struct bucket_world *w)
     const char *key = bucket_judge_find_garbage(j, w->calm_ns);
     const char *flaw = find_flaw_of_new_point(w, j->points.n > 0 ? &j->points.v[j->points.n - 1] : NULL);
 
+    if (w->status.warning && w->retention_ms == LONG_RETENTION_MS)
+        bucket_delete_unreadable_point(w, w->status.warning);
     if (w->backs_up && flaw)
         return flaw;
     if (s3_server_find(w->server, arena_printf(&w->history->arena, "%s/sweep/hold", w->nodes[1]->cluster_id)))

@@ -259,7 +259,7 @@ static void apply_fault(struct bad_disks *b, const struct file_fault *f)
         if (!file_fault_hits(f, before.v[i].path))
             continue;
         m->hit_txnindex |= path_ends_with(before.v[i].path, ".txnindex");
-        if (path_ends_with(before.v[i].path, ".log"))
+        if (strstr(before.v[i].path, ".log")) /* also a segment that compaction is writing */
             before.v[i].bytes = stored_file_read(b->s, &b->scratch, f->node, before.v[i].path);
     }
     file_fault_apply(f);

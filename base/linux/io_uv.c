@@ -273,12 +273,17 @@ void io_uv_drop(struct io *io)
 {
     struct heap *heap = io->heap;
 
-    list_each_safe (it, &io->loops) {
+    if (io->scheduler)
+        scheduler_end(io->scheduler);
+    list_each (it, &io->loops) {
         struct loop *loop = container_of(it, struct loop, link);
         ASSERT(loop->stopping);
         ASSERT(pthread_join(loop->thread, NULL) == 0);
-        heap_free(heap, loop);
     }
+    list_each_safe (it, &io->loops)
+        heap_free(heap, container_of(it, struct loop, link));
+    if (io->scheduler)
+        scheduler_drop(io->scheduler, heap);
     for (int i = 0; i < io->tickets.n; i++)
         close(io->tickets.v[i].fd);
     vector_drop(heap, &io->tickets);

@@ -48,6 +48,7 @@ struct io {
     pthread_mutex_t pool_lock; /* io_lock() */
     pthread_mutex_t lock;      /* protects the fields below */
     struct list loops;
+    struct scheduler *scheduler; /* of the serving loops; NULL before the first */
     int running;
     struct loop *stop_loop;
     struct msg *stop;
@@ -62,6 +63,14 @@ struct io {
  * so a new timer belongs at or near the end. */
 enum { TIMER_LISTS = 32 };
 
+/* What the scheduler knows of a serving loop. The scheduler's lock protects it. */
+struct scheduled {
+    struct list in_loops, in_ready;
+    enum { SLEEPING, READY, RUNNING, RUNNING_AND_WOKEN } state;
+    bool has_socket_events; /* the loop polls its sockets itself, and the scheduler doesn't watch them */
+    int64_t due;            /* of a sleeping loop's earliest timer */
+};
+
 /* In each turn, a loop handles sockets, mailbox, timers and writes, and then sleeps until there is more work.
  * 1. The mailbox is a lock-free stack. Senders push; the loop takes the whole stack and reverses it.
  * 2. The ASLEEP bit is set only while the loop sleeps or is about to. Only the sender that clears the bit wakes the loop.
@@ -72,30 +81,33 @@ struct loop {
     struct list link; /* of io->loops */
     enum loop_kind kind;
     char name[16];
-    pthread_t thread;
+    pthread_t thread; /* the thread that a serving loop brings runs any serving loop */
     int64_t now;
     int64_t step_from;     /* when the current callback began */
     int64_t cpu_time_from; /* the thread's CPU time at step_from; 0: not measured */
+    _Atomic int64_t busy_ns;
     struct list timers[TIMER_LISTS];
     uint32_t timers_used; /* a bit for each list that may have a timer */
 
     char padding[64];       /* padding: keeps the senders' fields in another cache line */
     _Atomic uintptr_t mail; /* the last message posted, or 0; and ASLEEP */
     _Atomic uint32_t woken; /* DISK loops sleep on it */
-    int wake_fd;            /* other loops poll it */
+    int wake_fd;            /* NET loops poll it */
+    struct scheduled scheduled;
 
     unsigned long aio; /* io_uv_sync.c: its aio_context_t; 0: none */
     struct timer aio_idle;
     struct timer trim; /* io_uv_malloc.c */
 
-    struct msg stop;
+    struct msg start, stop;
     bool stopping;
     struct msg *stopped;
 
     /* Not used by DISK loops. */
     uv_loop_t uv;
-    uv_poll_t wake_poll;
-    uv_timer_t wake_timer;
+    uv_poll_t wake_poll;   /* only NET loops */
+    uv_timer_t wake_timer; /* only NET loops */
+    bool must_poll; /* sockets may have more events, or libuv has yet to tell the kernel what to watch */
     struct list conns, listeners;
     struct list unsent; /* connections with something to write */
     struct list ending; /* connections to finish */
@@ -104,12 +116,26 @@ struct loop {
     int64_t quiet_until; /* no refused connection is logged before this time */
 };
 
+int64_t clock_ns(void);                  /* monotonic */
 void loop_mark_awake(struct loop *loop); /* from now on, messages don't wake its thread */
 void step_begin(struct loop *loop);
 /* Ends the timing of one callback and starts that of the next. */
 void step_end(struct loop *loop, const void *what);
 
 struct loop *loop_current(void); /* of this thread; NULL outside loops */
+
+/* Runs one turn of a serving loop on this thread, and waits for nothing. Returns the time until which the loop may sleep. 0: it has more
+ * work. */
+enum { LOOP_ENDED = -1 };
+int64_t loop_run_shared_turn(struct loop *loop);
+
+/* io_uv_scheduler.c */
+struct scheduler *scheduler_new(struct heap *heap);
+void *scheduler_thread_main(void *scheduler); /* start one such thread for each loop */
+void scheduler_add(struct scheduler *s, struct loop *loop);
+void scheduler_wake(struct scheduler *s, struct loop *loop); /* gives the loop a turn; any thread */
+void scheduler_end(struct scheduler *s);                     /* after all loops have ended: the threads end */
+void scheduler_drop(struct scheduler *s, struct heap *heap);
 
 /* Ends the process with a message, because the system has refused something that it can't start without. */
 _Noreturn void start_failed(const char *what, int error);
@@ -134,7 +160,8 @@ int file_fd(const struct file *f);
 /* io_uv_malloc.c: returns freed memory to the kernel, every TRIM_MS. */
 enum { TRIM_MS = 10000 };
 void configure_malloc(void);
-void trim_arena_later(struct loop *loop); /* on the loop's thread */
+void trim_arena(void);                    /* of this thread */
+void trim_arena_later(struct loop *loop); /* of the thread that then runs the loop; call it on the loop */
 
 /* io_uv_file.c. Call it as soon as the kernel has reported the error: the next call may hang until the process is killed. */
 void mark_failed_write(int fd);

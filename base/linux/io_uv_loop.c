@@ -1,5 +1,5 @@
-/* Event loops on Linux: a thread each, messages between them, timers. A DISK loop sleeps on a futex, any other in
- * libuv. */
+/* Event loops on Linux: their turns, messages between them, timers. A DISK loop has a thread that sleeps on a futex, and a NET loop has
+ * one that sleeps in libuv. The serving loops share their threads (io_uv_scheduler.c). */
 #include "base/call.h"
 #include "base/linux/io_uv_internal.h"
 #include <errno.h>
@@ -21,7 +21,7 @@ struct loop *loop_current(void)
     return current;
 }
 
-static int64_t clock_ns(void)
+int64_t clock_ns(void)
 {
     struct timespec ts;
 
@@ -32,6 +32,11 @@ static int64_t clock_ns(void)
 int64_t loop_spent(const struct loop *loop)
 {
     return clock_ns() - loop->step_from;
+}
+
+int64_t loop_busy_ns(const struct loop *loop)
+{
+    return atomic_load_explicit(&loop->busy_ns, memory_order_relaxed);
 }
 
 int64_t loop_now(const struct loop *loop)
@@ -75,14 +80,18 @@ static void futex_wait(_Atomic uint32_t *word, uint32_t value, int64_t until)
 
 static void wake_thread(struct loop *loop)
 {
-    uint64_t one = 1;
-
-    if (loop->kind != LOOP_DISK) {
-        ASSERT(write(loop->wake_fd, &one, sizeof(one)) == sizeof(one));
-        return;
+    switch (loop->kind) {
+    case LOOP_SERVING:
+        scheduler_wake(loop->io->scheduler, loop);
+        break;
+    case LOOP_NET:
+        ASSERT(eventfd_write(loop->wake_fd, 1) == 0);
+        break;
+    case LOOP_DISK:
+        atomic_store_explicit(&loop->woken, 1, memory_order_release);
+        futex_wake(&loop->woken);
+        break;
     }
-    atomic_store_explicit(&loop->woken, 1, memory_order_release);
-    futex_wake(&loop->woken);
 }
 
 /* Returns true if the loop sleeps. If `wakes` is set, the caller must then wake it. */
@@ -176,6 +185,7 @@ void step_end(struct loop *loop, const void *what)
     int64_t now = clock_ns(), took = now - loop->step_from;
     int64_t before = loop->cpu_time_from, computed = before ? cpu_time_ns(loop) : 0;
 
+    atomic_store_explicit(&loop->busy_ns, loop_busy_ns(loop) + took, memory_order_relaxed);
     loop->step_from = now;
     loop->cpu_time_from = computed;
     if (took > STEP_NS_MAX)
@@ -269,46 +279,82 @@ static void run_posted_messages(struct loop *loop)
     } while (!is_mailbox_empty(loop) && loop->step_from < until);
 }
 
-static void wait_for_work(struct loop *loop)
+/* Returns the time until which the loop may sleep, and marks it as asleep. 0: it has more work. */
+static int64_t prepare_to_sleep(struct loop *loop)
 {
     const struct timer *first = earliest_timer(loop);
-    int64_t until = first ? first->due : INT64_MAX;
-    bool busy =
-        loop->stopping || (loop->kind != LOOP_DISK && net_has_pending_work(loop)) || !try_mark_asleep(loop);
 
-    if (loop->kind != LOOP_DISK)
-        net_wait(loop, busy ? 0 : until);
-    else if (!busy)
-        futex_wait(&loop->woken, 0, until);
-    step_begin(loop);
+    if (loop->stopping || (first && first->due <= loop->step_from) ||
+        (loop->kind != LOOP_DISK && net_has_pending_work(loop)) || !try_mark_asleep(loop))
+        return 0;
+    return first ? first->due : INT64_MAX;
 }
 
-static void *loop_thread_main(void *arg)
+/* All of a turn but the sockets' events, which come first. */
+static void finish_turn(struct loop *loop)
 {
-    struct loop *loop = current = arg;
+    step_begin(loop);
+    run_posted_messages(loop);
+    fire_due_timers(loop);
+    if (loop->kind != LOOP_DISK)
+        net_flush(loop);
+}
+
+static bool has_stopped(struct loop *loop)
+{
+    return loop->stopping && is_mailbox_empty(loop) && (loop->kind == LOOP_DISK || net_has_no_sockets(loop));
+}
+
+static void loop_end(struct loop *loop)
+{
     struct io *io = loop->io;
 
-    loop->now = clock_ns();
-    trim_arena_later(loop);
-    while (!loop->stopping || !is_mailbox_empty(loop) ||
-           (loop->kind != LOOP_DISK && !net_has_no_sockets(loop))) {
-        wait_for_work(loop);
-        run_posted_messages(loop);
-        fire_due_timers(loop);
-        if (loop->kind != LOOP_DISK)
-            net_flush(loop);
-    }
     if (loop->kind != LOOP_DISK)
         net_end(loop);
     if (loop->stopped)
         loop_return(loop->stopped);
     pthread_mutex_lock(&io->lock);
-    if (--io->running == 0) {
-        uint64_t one = 1;
-        ASSERT(write(io->all_stopped_fd, &one, sizeof(one)) == sizeof(one));
-    }
+    if (--io->running == 0)
+        ASSERT(eventfd_write(io->all_stopped_fd, 1) == 0);
     pthread_mutex_unlock(&io->lock);
+}
+
+static void *own_thread_main(void *arg)
+{
+    struct loop *loop = current = arg;
+
+    while (!has_stopped(loop)) {
+        const int64_t until = prepare_to_sleep(loop);
+
+        if (loop->kind == LOOP_NET)
+            net_wait(loop, until);
+        else if (until != 0)
+            futex_wait(&loop->woken, 0, until);
+        finish_turn(loop);
+    }
+    loop_end(loop);
     return NULL;
+}
+
+int64_t loop_run_shared_turn(struct loop *loop)
+{
+    int64_t until = LOOP_ENDED;
+
+    current = loop;
+    if (loop->must_poll)
+        net_wait(loop, 0);
+    finish_turn(loop);
+    if (has_stopped(loop))
+        loop_end(loop);
+    else
+        until = loop->must_poll ? 0 : prepare_to_sleep(loop);
+    current = NULL;
+    return until;
+}
+
+static void on_start(struct msg *msg)
+{
+    trim_arena_later(container_of(msg, struct loop, start));
 }
 
 static struct loop *loop_new(struct io *io, enum loop_kind kind, const char *name)
@@ -322,7 +368,19 @@ static struct loop *loop_new(struct io *io, enum loop_kind kind, const char *nam
         list_init(&loop->timers[i]);
     if (kind != LOOP_DISK)
         net_start(loop);
+    loop_post(loop, &loop->start, on_start);
     return loop;
+}
+
+static void share_threads(struct loop *loop)
+{
+    struct io *io = loop->io;
+
+    pthread_mutex_lock(&io->lock);
+    if (!io->scheduler)
+        io->scheduler = scheduler_new(io->heap);
+    pthread_mutex_unlock(&io->lock);
+    scheduler_add(io->scheduler, loop);
 }
 
 /* Returns 0 or an errno value. */
@@ -337,7 +395,9 @@ static int thread_start(struct loop *loop)
 #endif
     ASSERT(pthread_attr_init(&attr) == 0 && pthread_attr_setstacksize(&attr, stack) == 0);
     ASSERT(pthread_attr_setguardsize(&attr, LOOP_GUARD_BYTES) == 0);
-    int error = pthread_create(&loop->thread, &attr, loop_thread_main, loop);
+    int error = loop->kind == LOOP_SERVING
+                    ? pthread_create(&loop->thread, &attr, scheduler_thread_main, io->scheduler)
+                    : pthread_create(&loop->thread, &attr, own_thread_main, loop);
     pthread_attr_destroy(&attr);
     if (error)
         return error;
@@ -352,8 +412,10 @@ static int thread_start(struct loop *loop)
 struct loop *loop_start(struct io *io, enum loop_kind kind, const char *name)
 {
     struct loop *loop = loop_new(io, kind, name);
-    int error = thread_start(loop);
 
+    if (kind == LOOP_SERVING)
+        share_threads(loop);
+    int error = thread_start(loop);
     if (error)
         start_failed("a thread", error);
     return loop;

@@ -1,7 +1,8 @@
 /* How much freed memory malloc keeps. A thread keeps a few MiB, so that a large request doesn't fault in new pages each time. But if it
  * kept them for ever, resident memory would creep up to the sum of all threads' peaks. So every TRIM_MS it is returned to the kernel:
  * 1. The main thread calls malloc_trim(), which returns the free pages between the blocks of all arenas.
- * 2. That leaves out the end of a thread's arena, which only free() returns. So each loop does that for its own. */
+ * 2. That leaves out the end of a thread's arena, which only free() returns. So each loop does that for the thread that runs it,
+ *    and a thread that no serving loop needs any more does it once. */
 #include "base/linux/io_uv_internal.h"
 #include <malloc.h>
 #include <sys/mman.h>
@@ -43,7 +44,7 @@ void io_keep_free_memory(void)
 }
 
 /* The settings apply to all threads. If two threads meet here, one of them may have to wait for its next turn. */
-static void trim_arena(struct timer *t)
+void trim_arena(void)
 {
     if (never_trims)
         return;
@@ -52,12 +53,17 @@ static void trim_arena(struct timer *t)
     keep_free_memory(false);
     free(block);
     keep_free_memory(true);
+}
+
+static void on_trim_due(struct timer *t)
+{
+    trim_arena();
     trim_arena_later(container_of(t, struct loop, trim));
 }
 
 void trim_arena_later(struct loop *loop)
 {
-    loop->trim.fire = trim_arena;
+    loop->trim.fire = on_trim_due;
     timer_set(loop, &loop->trim, loop_now(loop) + TRIM_MS * (int64_t)NS_PER_MS);
 }
 

@@ -17,9 +17,9 @@ struct listening {
     struct loop *loop;
     struct list link; /* of loop->listeners */
     uv_poll_t poll;
-    uv_timer_t pause;
+    struct timer pause;
     int fd, spare_fd;
-    int closing; /* handles that libuv still holds */
+    bool closing;
 };
 
 static void on_wake(uv_poll_t *poll, int status, int events)
@@ -36,17 +36,27 @@ static void on_wait_timeout(uv_timer_t *timer)
     uv_stop(timer->loop);
 }
 
-void net_start(struct loop *loop)
+/* A NET loop sleeps in libuv, so libuv must be able to wake it. Returns 0 or an errno value. */
+static int wake_handles_init(struct loop *loop)
 {
     loop->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    int error = loop->wake_fd < 0 ? errno : -uv_loop_init(&loop->uv);
+    int error = loop->wake_fd < 0 ? errno : -uv_poll_init(&loop->uv, &loop->wake_poll, loop->wake_fd);
 
-    if (!error)
-        error = -uv_poll_init(&loop->uv, &loop->wake_poll, loop->wake_fd);
     if (error)
-        start_failed("an event loop", error);
+        return error;
     ASSERT(uv_poll_start(&loop->wake_poll, UV_READABLE, on_wake) == 0);
     ASSERT(uv_timer_init(&loop->uv, &loop->wake_timer) == 0);
+    return 0;
+}
+
+void net_start(struct loop *loop)
+{
+    int error = -uv_loop_init(&loop->uv);
+
+    if (!error && loop->kind == LOOP_NET)
+        error = wake_handles_init(loop);
+    if (error)
+        start_failed("an event loop", error);
     list_init(&loop->conns);
     list_init(&loop->listeners);
     list_init(&loop->unsent);
@@ -57,6 +67,7 @@ void net_wait(struct loop *loop, int64_t until)
 {
     int64_t left = until - loop->now;
 
+    loop->must_poll = false;
     if (until == 0) {
         (void)uv_run(&loop->uv, UV_RUN_NOWAIT);
         return;
@@ -76,11 +87,25 @@ bool net_has_no_sockets(const struct loop *loop)
 
 void net_end(struct loop *loop)
 {
-    uv_close((uv_handle_t *)&loop->wake_poll, NULL);
-    uv_close((uv_handle_t *)&loop->wake_timer, NULL);
+    if (loop->kind == LOOP_NET) {
+        uv_close((uv_handle_t *)&loop->wake_poll, NULL);
+        uv_close((uv_handle_t *)&loop->wake_timer, NULL);
+        close(loop->wake_fd);
+    }
     ASSERT(uv_run(&loop->uv, UV_RUN_DEFAULT) == 0);
     ASSERT(uv_loop_close(&loop->uv) == 0);
-    close(loop->wake_fd);
+}
+
+void poll_set(uv_poll_t *poll, int events, uv_poll_cb on_event)
+{
+    container_of(poll->loop, struct loop, uv)->must_poll = true;
+    ASSERT((events ? uv_poll_start(poll, events, on_event) : uv_poll_stop(poll)) == 0);
+}
+
+void poll_close(uv_poll_t *poll, uv_close_cb on_closed)
+{
+    container_of(poll->loop, struct loop, uv)->must_poll = true;
+    uv_close((uv_handle_t *)poll, on_closed);
 }
 
 void net_close_all(struct loop *loop)
@@ -198,13 +223,13 @@ static int open_spare_fd(void)
 
 static void on_connection(uv_poll_t *poll, int status, int events);
 
-static void on_pause_end(uv_timer_t *timer)
+static void on_pause_end(struct timer *timer)
 {
     struct listening *g = container_of(timer, struct listening, pause);
 
     if (g->spare_fd < 0)
         g->spare_fd = open_spare_fd();
-    ASSERT(uv_poll_start(&g->poll, UV_READABLE, on_connection) == 0);
+    poll_set(&g->poll, UV_READABLE, on_connection);
 }
 
 void connection_refused_log(struct loop *loop, int error)
@@ -231,8 +256,8 @@ static void accept_failed(struct listening *g, int error)
         if (fd >= 0 && g->spare_fd >= 0)
             return;
     }
-    ASSERT(uv_poll_stop(&g->poll) == 0);
-    ASSERT(uv_timer_start(&g->pause, on_pause_end, ACCEPT_PAUSE_MS, 0) == 0);
+    poll_set(&g->poll, 0, NULL);
+    timer_set(g->loop, &g->pause, g->loop->now + ACCEPT_PAUSE_MS * NS_PER_MS);
 }
 
 static void on_connection(uv_poll_t *poll, int status, int events)
@@ -311,27 +336,18 @@ enum err sock_listen(struct loop *loop, struct listener *l, struct addr *at)
     g->loop = loop;
     g->fd = fd;
     g->spare_fd = open_spare_fd();
-    ASSERT(uv_timer_init(&loop->uv, &g->pause) == 0);
-    ASSERT(uv_poll_start(&g->poll, UV_READABLE, on_connection) == 0);
+    g->pause.fire = on_pause_end;
+    poll_set(&g->poll, UV_READABLE, on_connection);
     list_add(&loop->listeners, &g->link);
     l->impl = g;
     return E_OK;
 }
 
-static void free_after_last_close(struct listening *g)
-{
-    if (--g->closing == 0)
-        heap_free(g->loop->io->heap, g);
-}
-
 static void on_poll_closed(uv_handle_t *handle)
 {
-    free_after_last_close(container_of((uv_poll_t *)(void *)handle, struct listening, poll));
-}
+    struct listening *g = container_of((uv_poll_t *)(void *)handle, struct listening, poll);
 
-static void on_pause_closed(uv_handle_t *handle)
-{
-    free_after_last_close(container_of((uv_timer_t *)(void *)handle, struct listening, pause));
+    heap_free(g->loop->io->heap, g);
 }
 
 void listener_close(struct listener *l)
@@ -341,9 +357,9 @@ void listener_close(struct listener *l)
     ASSERT(g && g->loop == loop_current());
     l->impl = NULL;
     list_remove(&g->link);
-    g->closing = 2;
-    uv_close((uv_handle_t *)&g->poll, on_poll_closed);
-    uv_close((uv_handle_t *)&g->pause, on_pause_closed);
+    g->closing = true;
+    timer_stop(&g->pause);
+    poll_close(&g->poll, on_poll_closed);
     close(g->fd);
     if (g->spare_fd >= 0)
         close(g->spare_fd);

@@ -54,7 +54,7 @@ static void update_poll_events(struct conn *c)
     if (c->ending || want == c->events)
         return;
     c->events = want;
-    ASSERT((want ? uv_poll_start(&c->poll, want, on_event) : uv_poll_stop(&c->poll)) == 0);
+    poll_set(&c->poll, want, on_event);
 }
 
 /* The connection is finished at the end of this turn, or of the next one. */
@@ -129,7 +129,7 @@ static void close_conn_and_notify(struct conn *c)
     if (gracefully)
         close_gracefully(c->fd);
     if (c->fd >= 0) {
-        uv_close((uv_handle_t *)&c->poll, on_closed);
+        poll_close(&c->poll, on_closed);
         close(c->fd);
     } else {
         heap_free(c->loop->io->heap, c);
@@ -245,6 +245,7 @@ static void on_event(uv_poll_t *poll, int status, int events)
     if (c->ending)
         return;
     loop_mark_awake(c->loop);
+    c->loop->must_poll = true;
     step_begin(c->loop);
     handle_poll_events(c, status, events);
     step_end(c->loop, (const void *)handle_poll_events);
@@ -535,7 +536,7 @@ bool sock_release(struct sock *s, int *ticket)
         return false;
     list_remove(&c->pending);
     list_remove(&c->link);
-    uv_close((uv_handle_t *)&c->poll, on_closed);
+    poll_close(&c->poll, on_closed);
     s->impl = NULL;
     *ticket = ticket_add(c->loop->io, NULL, c->fd);
     return true;

@@ -273,7 +273,8 @@ static void collect_on_net_loop(struct msg *msg)
 
 /* ---- merging, on the monitor's loop ---- */
 
-static void add_loop(struct numbers *n, const char *name, int64_t waited_ns)
+/* cpu_seconds: negative if the loop has a thread of its own, whose time merge_system_numbers() takes. */
+static void add_loop(struct numbers *n, const char *name, int64_t waited_ns, double cpu_seconds)
 {
     struct loop_numbers *l = &n->loops[n->n_loops];
 
@@ -283,7 +284,7 @@ static void add_loop(struct numbers *n, const char *name, int64_t waited_ns)
     snprintf(l->name, sizeof(l->name), "%s", name);
     l->late = waited_ns >= COLLECT_NS;
     l->waited_ns = waited_ns;
-    l->cpu_seconds = -1;
+    l->cpu_seconds = cpu_seconds;
 }
 
 static void merge_request_counts(struct collection *c, const struct share *s)
@@ -474,11 +475,11 @@ static void topics_merge(struct collection *c, int partitions)
 /* The metrics show the pool as one loop. It is reported as late while a log directory doesn't respond. */
 static void merge_system_numbers(struct numbers *n, const struct system_numbers *s)
 {
-    add_loop(n, "pool", s->slowest_ns);
+    add_loop(n, "pool", s->slowest_ns, -1);
     n->process = s->process.process;
     for (int i = 0; i < n->n_loops; i++)
         for (int j = 0; j < s->process.n_threads; j++)
-            if (strcmp(n->loops[i].name, s->process.threads[j].name) == 0)
+            if (n->loops[i].cpu_seconds < 0 && strcmp(n->loops[i].name, s->process.threads[j].name) == 0)
                 n->loops[i].cpu_seconds = s->process.threads[j].cpu_seconds;
     n->n_dirs = s->n_dirs;
     memcpy(n->dirs, s->dirs, (size_t)s->n_dirs * sizeof(*s->dirs));
@@ -526,7 +527,8 @@ static void merge_shares(struct collection *c)
     list_each (it, &c->shares) {
         const struct share *s = container_of(it, struct share, link);
         if (s->loop != c->of->loop)
-            add_loop(n, s->name, s->back ? s->waited_ns : COLLECT_NS);
+            add_loop(n, s->name, s->back ? s->waited_ns : COLLECT_NS,
+                     s->owner ? (double)loop_busy_ns(s->loop) / NS_PER_S : -1);
         if (!s->back)
             continue;
         if (s->lag.image) {

@@ -42,7 +42,7 @@ static void send_all(void *arg)
     loop_stop(others[k], NULL);
 }
 
-static const enum loop_kind kinds[] = {LOOP_NET, LOOP_DISK};
+static const enum loop_kind kinds[] = {LOOP_NET, LOOP_DISK, LOOP_SERVING};
 
 /* Each sender posts all of its messages to a loop of that kind, and they arrive in order. */
 static void all_arrive(enum loop_kind kind, void (*posts)(void *k))

@@ -169,7 +169,7 @@ static void run(void)
     io = io_uv_new();
     if (before)
         before();
-    loop = loop_start(io, LOOP_NET, "net");
+    loop = loop_start(io, LOOP_SERVING, "net");
     call_post(loop, &first, listen_and_dial, NULL);
     io_uv_run(io);
     if (file)
@@ -290,7 +290,7 @@ TEST(sock, connection_without_a_listener_is_refused)
 {
     peer_init(&client);
     client.ended = stop_alone;
-    world_run(LOOP_NET, dial_closed_port, &io, &loop);
+    world_run(LOOP_SERVING, dial_closed_port, &io, &loop);
     CHECK(client.why == E_REFUSED && !client.open);
     free(client.buf);
 }
@@ -396,7 +396,7 @@ TEST(sock, closing_a_listener_closes_unclaimed_connections)
     peer_init(&client);
     peer_init(&server);
     client.ended = server.ended = stop_at_both;
-    world_run(LOOP_NET, listen_and_dial, &io, &loop);
+    world_run(LOOP_SERVING, listen_and_dial, &io, &loop);
     CHECK(server.why == E_CANCELED && !server.open && client.closed);
     free(client.buf);
     free(server.buf);
@@ -416,7 +416,7 @@ TEST(sock, stop_ends_connections)
     peer_init(&server);
     client.ended = server.ended = nothing;
     server.opened = stop_now;
-    world_run(LOOP_NET, listen_and_dial, &io, &loop);
+    world_run(LOOP_SERVING, listen_and_dial, &io, &loop);
     CHECK(client.why == E_CANCELED && server.why == E_CANCELED && dones + canceled == 1);
     free(client.buf);
     free(server.buf);
@@ -493,7 +493,7 @@ static void send_and_close(struct peer *p)
 
 static void start_other(void)
 {
-    other = loop_start(io, LOOP_NET, "other");
+    other = loop_start(io, LOOP_SERVING, "other");
 }
 
 /* A connection accepted on one event loop can be handed over to another loop, which then receives its data and runs its callbacks. */

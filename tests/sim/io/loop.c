@@ -297,6 +297,12 @@ int64_t loop_spent(const struct loop *l)
     return ++l->io->s->spent_calls * LOOK_NS;
 }
 
+/* A simulated callback takes no time. */
+int64_t loop_busy_ns(const struct loop *l)
+{
+    return 0;
+}
+
 int64_t loop_now(const struct loop *l)
 {
     ASSERT(l->io->s->cur == l);

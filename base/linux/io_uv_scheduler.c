@@ -1,0 +1,307 @@
+/* Runs the serving loops on as few threads as keep up with them.
+ *
+ * Waking a thread costs more than most requests do, and a request passes through several loops. So a serving loop has no thread of its
+ * own. A loop that has work is put into one queue, and any working thread takes it from there and runs one turn of it. There is one thread
+ * for each loop, but a thread that isn't needed is spare, and no event wakes it.
+ *
+ *   a loop:    sleeping ──message, timer or socket──► ready ──taken by a thread──► running ──┬─► sleeping
+ *                                                       ▲──────── has more work ─────────────┘
+ *   a thread:  spare ──the alarm rings──► busy ◄──► idle
+ *                ▲── has no work, and another thread is idle ──┘
+ *
+ * An idle thread waits in one epoll for everything that can make a loop ready. The alarm rings when no thread has been idle for a while,
+ * whether there is too much work or one callback blocks. Spare threads then join one by one, until a thread is idle again.
+ *
+ * Always, while the lock is free (unlock() sees to rules 2 and 3, and tests/model/scheduler.pml checks all four):
+ * 1. Only the thread that has taken a loop from the queue touches that loop, until the turn ends.
+ * 2. If a loop is ready and a thread is idle, then wake_fd has been written.
+ * 3. If no thread is idle and a thread is spare, then the alarm is set.
+ * 4. No event is lost: a loop for which one arrives during its turn gets another turn. */
+#include "base/linux/io_uv_internal.h"
+#include <errno.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <sys/timerfd.h>
+#include <unistd.h>
+
+enum {
+    JOIN_NS = 2 * NS_PER_MS,   /* no thread has been idle for so long: one joins */
+    JOIN_NEXT_NS = 250000,     /* that hasn't helped: the next one joins */
+    LEAVE_NS = 10 * NS_PER_MS, /* a thread leaves no sooner after another has joined or left */
+    POLL_NS = 200000,          /* busy threads look for events this often */
+    EVENTS_AT_ONCE = 64
+};
+
+struct scheduler {
+    int events_fd; /* epoll of idle threads: wake_fd, timer_fd, and the epoll of each loop */
+    int wake_fd;
+    int timer_fd; /* for the earliest timer of the sleeping loops */
+    int spare_fd; /* epoll of spare threads: alarm_fd. It wakes one thread, and read() would wake all */
+    int alarm_fd;
+
+    pthread_mutex_t lock; /* protects the fields below, and each loop's `scheduled` */
+    struct list loops, ready;
+    int n_threads, n_idle, n_spare;
+    bool is_wake_sent, is_alarm_set, is_ending;
+    int64_t timer_due; /* of timer_fd; INT64_MAX: not set */
+    int64_t next_poll, next_leave;
+};
+
+/* due: on the monotonic clock; INT64_MAX stops the timer. */
+static void set_timer_fd(int fd, int64_t due)
+{
+    struct itimerspec when = {0};
+
+    if (due != INT64_MAX)
+        when.it_value = (struct timespec){.tv_sec = due / NS_PER_S, .tv_nsec = due % NS_PER_S};
+    ASSERT(timerfd_settime(fd, TFD_TIMER_ABSTIME, &when, NULL) == 0);
+}
+
+static void set_alarm(struct scheduler *s, int64_t due)
+{
+    s->is_alarm_set = due != INT64_MAX;
+    set_timer_fd(s->alarm_fd, due);
+}
+
+static void wake_idle_thread(struct scheduler *s)
+{
+    ASSERT(eventfd_write(s->wake_fd, 1) == 0);
+}
+
+static void lock(struct scheduler *s)
+{
+    pthread_mutex_lock(&s->lock);
+}
+
+static void unlock(struct scheduler *s)
+{
+    const bool needs_wake = s->n_idle > 0 && !list_empty(&s->ready) && !s->is_wake_sent;
+    const bool needs_alarm = s->n_idle == 0 && s->n_spare > 0;
+
+    if (needs_alarm != s->is_alarm_set)
+        set_alarm(s, needs_alarm ? clock_ns() + JOIN_NS : INT64_MAX);
+    s->is_wake_sent |= needs_wake;
+    pthread_mutex_unlock(&s->lock);
+    if (needs_wake)
+        wake_idle_thread(s);
+}
+
+static void make_ready(struct scheduler *s, struct scheduled *l)
+{
+    if (l->state == SLEEPING) {
+        l->state = READY;
+        list_add(&s->ready, &l->in_ready);
+    } else if (l->state == RUNNING) {
+        l->state = RUNNING_AND_WOKEN;
+    }
+}
+
+/* Timers fire at whole milliseconds, so that those of several loops share a wake-up. */
+static void wake_no_later_than(struct scheduler *s, int64_t due)
+{
+    if (due > s->timer_due - NS_PER_MS)
+        return;
+    s->timer_due = (due + NS_PER_MS - 1) / NS_PER_MS * NS_PER_MS;
+    set_timer_fd(s->timer_fd, s->timer_due);
+}
+
+static void on_timer(struct scheduler *s, int64_t now)
+{
+    int64_t earliest = INT64_MAX;
+
+    list_each (it, &s->loops) {
+        struct scheduled *l = container_of(it, struct scheduled, in_loops);
+
+        if (l->state == SLEEPING && l->due <= now)
+            make_ready(s, l);
+        else if (l->state == SLEEPING)
+            earliest = MIN(earliest, l->due);
+    }
+    s->timer_due = INT64_MAX;
+    wake_no_later_than(s, earliest);
+}
+
+/* Makes the loops ready for which something has arrived. If none is ready yet, the thread is idle until something arrives. */
+static void poll_events(struct scheduler *s)
+{
+    struct epoll_event v[EVENTS_AT_ONCE];
+    const bool is_idle = list_empty(&s->ready);
+
+    s->n_idle += is_idle;
+    unlock(s);
+    const int n = epoll_wait(s->events_fd, v, EVENTS_AT_ONCE, is_idle ? -1 : 0);
+    ASSERT(n >= 0 || errno == EINTR);
+    lock(s);
+    s->n_idle -= is_idle;
+
+    const int64_t now = clock_ns();
+    s->next_poll = now + POLL_NS;
+    for (int i = 0; i < n; i++) {
+        if (v[i].data.ptr == &s->wake_fd) {
+            s->is_wake_sent = false;
+        } else if (v[i].data.ptr == &s->timer_fd) {
+            on_timer(s, now);
+        } else {
+            struct scheduled *l = v[i].data.ptr;
+
+            l->has_socket_events = true;
+            make_ready(s, l);
+        }
+    }
+}
+
+/* Has the loop's sockets reported once. From then on the loop polls them itself, for as long as they have events. */
+static int watch_sockets(struct scheduler *s, struct loop *loop, int operation)
+{
+    struct epoll_event e = {.events = EPOLLIN | EPOLLONESHOT, .data.ptr = &loop->scheduled};
+
+    return epoll_ctl(s->events_fd, operation, uv_backend_fd(&loop->uv), &e);
+}
+
+static void run_first_ready_loop(struct scheduler *s)
+{
+    struct scheduled *l = list_first(&s->ready, struct scheduled, in_ready);
+    struct loop *loop = container_of(l, struct loop, scheduled);
+    const bool has_socket_events = l->has_socket_events;
+
+    ASSERT(l->state == READY);
+    list_remove(&l->in_ready);
+    l->state = RUNNING;
+    unlock(s);
+
+    loop->must_poll |= has_socket_events;
+    const int64_t due = loop_run_shared_turn(loop);
+    const bool watches_again = due != LOOP_ENDED && has_socket_events && !loop->must_poll;
+
+    lock(s);
+    if (due == LOOP_ENDED)
+        return; /* it stays RUNNING, so nothing makes it ready again */
+    if (watches_again) {
+        l->has_socket_events = false;
+        ASSERT(watch_sockets(s, loop, EPOLL_CTL_MOD) == 0);
+    }
+    const bool has_work = due == 0 || l->state == RUNNING_AND_WOKEN;
+    l->state = SLEEPING;
+    l->due = due;
+    if (has_work)
+        make_ready(s, l);
+    else
+        wake_no_later_than(s, due);
+}
+
+/* Returns when this thread isn't needed any more. */
+static void work(struct scheduler *s)
+{
+    while (!s->is_ending) {
+        const int64_t now = clock_ns();
+
+        if (!list_empty(&s->ready) && (now < s->next_poll || s->n_idle > 0)) {
+            run_first_ready_loop(s);
+        } else if (s->n_idle > 0 && now >= s->next_leave) {
+            s->next_leave = now + LEAVE_NS;
+            return;
+        } else {
+            poll_events(s);
+        }
+    }
+}
+
+/* A thread that has worked gives its free memory back once it has been spare for a while. */
+static void wait_for_alarm(struct scheduler *s, bool has_worked)
+{
+    struct epoll_event e;
+    int n;
+
+    s->n_spare++;
+    unlock(s);
+    while ((n = epoll_wait(s->spare_fd, &e, 1, has_worked ? TRIM_MS : -1)) <= 0) {
+        ASSERT(n == 0 || errno == EINTR);
+        if (n == 0) {
+            trim_arena();
+            has_worked = false;
+        }
+    }
+    lock(s);
+    s->n_spare--;
+
+    const int64_t now = clock_ns();
+    s->next_leave = now + LEAVE_NS;
+    set_alarm(s, now + JOIN_NEXT_NS);
+}
+
+void *scheduler_thread_main(void *arg)
+{
+    struct scheduler *s = arg;
+
+    lock(s);
+    if (s->n_threads++ > 0 && !s->is_ending)
+        wait_for_alarm(s, false);
+    for (work(s); !s->is_ending; work(s))
+        wait_for_alarm(s, true);
+    wake_idle_thread(s); /* each thread that ends wakes the next; unlock() does it for spare ones */
+    unlock(s);
+    return NULL;
+}
+
+/* Edge-triggered, so that nobody has to read the descriptor. */
+static bool watch_counter(int epoll_fd, int *fd)
+{
+    struct epoll_event e = {.events = EPOLLIN | EPOLLET, .data.ptr = fd};
+
+    return epoll_ctl(epoll_fd, EPOLL_CTL_ADD, *fd, &e) == 0;
+}
+
+struct scheduler *scheduler_new(struct heap *heap)
+{
+    struct scheduler *s = heap_alloc(heap, sizeof(*s));
+
+    if ((s->events_fd = epoll_create1(EPOLL_CLOEXEC)) < 0 ||
+        (s->spare_fd = epoll_create1(EPOLL_CLOEXEC)) < 0 || (s->wake_fd = eventfd(0, EFD_CLOEXEC)) < 0 ||
+        (s->timer_fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC)) < 0 ||
+        (s->alarm_fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC)) < 0 ||
+        !watch_counter(s->events_fd, &s->wake_fd) || !watch_counter(s->events_fd, &s->timer_fd) ||
+        !watch_counter(s->spare_fd, &s->alarm_fd))
+        start_failed("an event loop", errno);
+    /* The lock is held for less than a microsecond, so spinning for it is cheaper than sleeping. */
+    s->lock = (pthread_mutex_t)PTHREAD_ADAPTIVE_MUTEX_INITIALIZER_NP;
+    list_init(&s->loops);
+    list_init(&s->ready);
+    s->timer_due = INT64_MAX;
+    return s;
+}
+
+void scheduler_add(struct scheduler *s, struct loop *loop)
+{
+    lock(s);
+    if (watch_sockets(s, loop, EPOLL_CTL_ADD) != 0)
+        start_failed("an event loop", errno);
+    list_add(&s->loops, &loop->scheduled.in_loops);
+    make_ready(s, &loop->scheduled);
+    unlock(s);
+}
+
+void scheduler_wake(struct scheduler *s, struct loop *loop)
+{
+    lock(s);
+    make_ready(s, &loop->scheduled);
+    unlock(s);
+}
+
+void scheduler_end(struct scheduler *s)
+{
+    lock(s);
+    s->is_ending = true;
+    wake_idle_thread(s);
+    unlock(s);
+}
+
+void scheduler_drop(struct scheduler *s, struct heap *heap)
+{
+    close(s->events_fd);
+    close(s->wake_fd);
+    close(s->timer_fd);
+    close(s->spare_fd);
+    close(s->alarm_fd);
+    pthread_mutex_destroy(&s->lock);
+    heap_free(heap, s);
+}

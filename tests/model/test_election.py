@@ -1,10 +1,10 @@
 """spin searches all states of election.pml, which describes the parameters."""
 import re
-import shutil
-import subprocess
 from pathlib import Path
 
 import pytest
+
+from harness.spin import find_counterexample
 
 pytestmark = [pytest.mark.soak, pytest.mark.needs("spin", "cc")]
 
@@ -14,19 +14,8 @@ DEFAULTS = "MIN_ISR=2 RECORDS=1 EPOCHS=3 FAULT=SHORT_LOG RULE=WEIR MOVES=0 UPGRA
 
 def find_loss(folder, parameters):
     """Returns the shortest history in which a promised record is lost, or None."""
-    def run(*command):
-        return subprocess.run(command, cwd=folder, check=True, capture_output=True, text=True).stdout
-
-    values = dict(word.split("=") for word in f"{DEFAULTS} {parameters}".split())
-    spin = ["spin", *(f"-D{name}={value}" for name, value in values.items())]
-    shutil.copy(MODEL, folder)
-    run(*spin, "-a", MODEL.name)
-    run("cc", "-O1", "-w", "-DSAFETY", "-DBFS", "-DNOREDUCE", "-DMEMLIM=4000", "-o", "pan", "pan.c")
-    result = run("./pan")
-    if "assertion violated" in result:
-        return "; ".join(re.findall(r"^\d [a-z].*", run(*spin, "-T", "-t", MODEL.name), re.M))
-    assert "errors: 0" in result and "Search not completed" not in result and "too small" not in result, result
-    return None
+    history = find_counterexample(MODEL, folder, f"{DEFAULTS} {parameters}", "-DBFS", "-DNOREDUCE")
+    return history and "; ".join(re.findall(r"^\d [a-z].*", history, re.M))
 
 
 @pytest.mark.parametrize("parameters", [

@@ -67,8 +67,8 @@ enum { TIMER_LISTS = 32 };
 struct scheduled {
     struct list in_loops, in_ready;
     enum { SLEEPING, READY, RUNNING, RUNNING_AND_WOKEN } state;
-    bool has_socket_events; /* the loop polls its sockets itself, and the scheduler doesn't watch them */
-    int64_t due;            /* of a sleeping loop's earliest timer */
+    bool has_socket_events;
+    int64_t due; /* of a sleeping loop's earliest timer */
 };
 
 /* In each turn, a loop handles sockets, mailbox, timers and writes, and then sleeps until there is more work.
@@ -83,9 +83,9 @@ struct loop {
     char name[16];
     pthread_t thread; /* the thread that a serving loop brings runs any serving loop */
     int64_t now;
-    int64_t step_from;     /* when the current callback began */
-    int64_t cpu_time_from; /* the thread's CPU time at step_from; 0: not measured */
-    _Atomic int64_t busy_ns;
+    int64_t step_from;      /* when the current callback began */
+    int64_t cpu_time_from;  /* the thread's CPU time at step_from; 0: not measured */
+    _Atomic int64_t cpu_ns; /* of a serving loop */
     struct list timers[TIMER_LISTS];
     uint32_t timers_used; /* a bit for each list that may have a timer */
 
@@ -107,7 +107,8 @@ struct loop {
     uv_loop_t uv;
     uv_poll_t wake_poll;   /* only NET loops */
     uv_timer_t wake_timer; /* only NET loops */
-    bool must_poll; /* sockets may have more events, or libuv has yet to tell the kernel what to watch */
+    bool must_poll;    /* sockets may have more events, or libuv has yet to tell the kernel what to watch */
+    bool is_unwatched; /* the scheduler has reported socket events, and reports no more until it is asked */
     struct list conns, listeners;
     struct list unsent; /* connections with something to write */
     struct list ending; /* connections to finish */
@@ -127,7 +128,7 @@ struct loop *loop_current(void); /* of this thread; NULL outside loops */
 /* Runs one turn of a serving loop on this thread, and waits for nothing. Returns the time until which the loop may sleep. 0: it has more
  * work. */
 enum { LOOP_ENDED = -1 };
-int64_t loop_run_shared_turn(struct loop *loop);
+int64_t loop_run_shared_turn(struct loop *loop, int64_t now);
 
 /* io_uv_scheduler.c */
 struct scheduler *scheduler_new(struct heap *heap);

@@ -34,9 +34,9 @@ int64_t loop_spent(const struct loop *loop)
     return clock_ns() - loop->step_from;
 }
 
-int64_t loop_busy_ns(const struct loop *loop)
+int64_t loop_cpu_ns(const struct loop *loop)
 {
-    return atomic_load_explicit(&loop->busy_ns, memory_order_relaxed);
+    return atomic_load_explicit(&loop->cpu_ns, memory_order_relaxed);
 }
 
 int64_t loop_now(const struct loop *loop)
@@ -162,14 +162,18 @@ static bool is_mailbox_empty(struct loop *loop)
     return (atomic_load_explicit(&loop->mail, memory_order_relaxed) & ~(uintptr_t)ASLEEP) == 0;
 }
 
+static int64_t thread_cpu_ns(void)
+{
+    struct timespec ts;
+
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &ts);
+    return (int64_t)ts.tv_sec * NS_PER_S + ts.tv_nsec;
+}
+
 /* The processor time of this thread. It costs a system call, so it is 0 unless slow callbacks are logged. */
 static int64_t cpu_time_ns(const struct loop *loop)
 {
-    struct timespec ts = {0};
-
-    if (trace_is_enabled(loop->io, TR_loop_stalled))
-        clock_gettime(CLOCK_THREAD_CPUTIME_ID, &ts);
-    return (int64_t)ts.tv_sec * NS_PER_S + ts.tv_nsec;
+    return trace_is_enabled(loop->io, TR_loop_stalled) ? thread_cpu_ns() : 0;
 }
 
 /* Measure each callback, and log one that takes longer than STEP_NS_MAX. `what` is its address in the program, which
@@ -185,7 +189,6 @@ void step_end(struct loop *loop, const void *what)
     int64_t now = clock_ns(), took = now - loop->step_from;
     int64_t before = loop->cpu_time_from, computed = before ? cpu_time_ns(loop) : 0;
 
-    atomic_store_explicit(&loop->busy_ns, loop_busy_ns(loop) + took, memory_order_relaxed);
     loop->step_from = now;
     loop->cpu_time_from = computed;
     if (took > STEP_NS_MAX)
@@ -336,7 +339,22 @@ static void *own_thread_main(void *arg)
     return NULL;
 }
 
-int64_t loop_run_shared_turn(struct loop *loop)
+/* Takes a sample after each millisecond of turns: the loop that runs then is charged all that the thread has used since the last sample. */
+static void charge_cpu_time(struct loop *loop, int64_t turn_ns)
+{
+    static _Thread_local int64_t turns_ns, charged_ns;
+
+    turns_ns += turn_ns;
+    if (turns_ns < NS_PER_MS)
+        return;
+    const int64_t used_ns = thread_cpu_ns();
+
+    atomic_fetch_add_explicit(&loop->cpu_ns, used_ns - charged_ns, memory_order_relaxed);
+    charged_ns = used_ns;
+    turns_ns = 0;
+}
+
+int64_t loop_run_shared_turn(struct loop *loop, int64_t now)
 {
     int64_t until = LOOP_ENDED;
 
@@ -344,6 +362,7 @@ int64_t loop_run_shared_turn(struct loop *loop)
     if (loop->must_poll)
         net_wait(loop, 0);
     finish_turn(loop);
+    charge_cpu_time(loop, loop->step_from - now);
     if (has_stopped(loop))
         loop_end(loop);
     else

@@ -9,8 +9,9 @@
  *   a thread:  spare ──the alarm rings──► busy ◄──► idle
  *                ▲── has no work, and another thread is idle ──┘
  *
- * An idle thread waits in one epoll for everything that can make a loop ready. The alarm rings when no thread has been idle for a while,
- * whether there is too much work or one callback blocks. Spare threads then join one by one, until a thread is idle again.
+ * An idle thread waits in one epoll for everything that can make a loop ready. The alarm counts down while no thread is idle, and is wound
+ * up again while one is. So it rings if a callback blocks for 2 ms, and also if all threads are busy for more than two thirds of the time.
+ * Spare threads then join one by one, until a thread is idle again.
  *
  * Always, while the lock is free (unlock() sees to rules 2 and 3, and tests/model/scheduler.pml checks all four):
  * 1. Only the thread that has taken a loop from the queue touches that loop, until the turn ends.
@@ -25,10 +26,11 @@
 #include <unistd.h>
 
 enum {
-    JOIN_NS = 2 * NS_PER_MS,   /* no thread has been idle for so long: one joins */
-    JOIN_NEXT_NS = 250000,     /* that hasn't helped: the next one joins */
-    LEAVE_NS = 10 * NS_PER_MS, /* a thread leaves no sooner after another has joined or left */
-    POLL_NS = 200000,          /* busy threads look for events this often */
+    ALARM_MAX_NS = 2 * NS_PER_MS, /* the alarm is wound up no further */
+    ALARM_AGAIN_NS = 250000,      /* what it has after it has rung */
+    WINDING_FACTOR = 2,           /* a microsecond with an idle thread winds it up by so many */
+    LEAVE_NS = 10 * NS_PER_MS,    /* a thread leaves no sooner after another has joined or left */
+    POLL_NS = 200000,             /* busy threads look for events this often */
     EVENTS_AT_ONCE = 64
 };
 
@@ -43,7 +45,8 @@ struct scheduler {
     struct list loops, ready;
     int n_threads, n_idle, n_spare;
     bool is_wake_sent, is_alarm_set, is_ending;
-    int64_t timer_due; /* of timer_fd; INT64_MAX: not set */
+    int64_t timer_due;                   /* of timer_fd; INT64_MAX: not set */
+    int64_t alarm_due, alarm_stopped_at; /* the difference is what the alarm has left */
     int64_t next_poll, next_leave;
 };
 
@@ -59,8 +62,25 @@ static void set_timer_fd(int fd, int64_t due)
 
 static void set_alarm(struct scheduler *s, int64_t due)
 {
-    s->is_alarm_set = due != INT64_MAX;
+    s->is_alarm_set = true;
+    s->alarm_due = due;
     set_timer_fd(s->alarm_fd, due);
+}
+
+static void resume_alarm(struct scheduler *s)
+{
+    const int64_t now = clock_ns();
+    const int64_t left =
+        MAX(s->alarm_due - s->alarm_stopped_at, 0) + WINDING_FACTOR * (now - s->alarm_stopped_at);
+
+    set_alarm(s, now + MIN(left, ALARM_MAX_NS));
+}
+
+static void stop_alarm(struct scheduler *s)
+{
+    s->is_alarm_set = false;
+    s->alarm_stopped_at = clock_ns();
+    set_timer_fd(s->alarm_fd, INT64_MAX);
 }
 
 static void wake_idle_thread(struct scheduler *s)
@@ -78,8 +98,10 @@ static void unlock(struct scheduler *s)
     const bool needs_wake = s->n_idle > 0 && !list_empty(&s->ready) && !s->is_wake_sent;
     const bool needs_alarm = s->n_idle == 0 && s->n_spare > 0;
 
-    if (needs_alarm != s->is_alarm_set)
-        set_alarm(s, needs_alarm ? clock_ns() + JOIN_NS : INT64_MAX);
+    if (needs_alarm && !s->is_alarm_set)
+        resume_alarm(s);
+    else if (!needs_alarm && s->is_alarm_set)
+        stop_alarm(s);
     s->is_wake_sent |= needs_wake;
     pthread_mutex_unlock(&s->lock);
     if (needs_wake)
@@ -158,28 +180,28 @@ static int watch_sockets(struct scheduler *s, struct loop *loop, int operation)
     return epoll_ctl(s->events_fd, operation, uv_backend_fd(&loop->uv), &e);
 }
 
-static void run_first_ready_loop(struct scheduler *s)
+static void run_first_ready_loop(struct scheduler *s, int64_t now)
 {
     struct scheduled *l = list_first(&s->ready, struct scheduled, in_ready);
     struct loop *loop = container_of(l, struct loop, scheduled);
-    const bool has_socket_events = l->has_socket_events;
 
     ASSERT(l->state == READY);
     list_remove(&l->in_ready);
     l->state = RUNNING;
+    if (l->has_socket_events)
+        loop->must_poll = loop->is_unwatched = true;
+    l->has_socket_events = false;
     unlock(s);
 
-    loop->must_poll |= has_socket_events;
-    const int64_t due = loop_run_shared_turn(loop);
-    const bool watches_again = due != LOOP_ENDED && has_socket_events && !loop->must_poll;
+    const int64_t due = loop_run_shared_turn(loop, now);
+    if (due != LOOP_ENDED && loop->is_unwatched && !loop->must_poll) {
+        loop->is_unwatched = false;
+        ASSERT(watch_sockets(s, loop, EPOLL_CTL_MOD) == 0);
+    }
 
     lock(s);
     if (due == LOOP_ENDED)
         return; /* it stays RUNNING, so nothing makes it ready again */
-    if (watches_again) {
-        l->has_socket_events = false;
-        ASSERT(watch_sockets(s, loop, EPOLL_CTL_MOD) == 0);
-    }
     const bool has_work = due == 0 || l->state == RUNNING_AND_WOKEN;
     l->state = SLEEPING;
     l->due = due;
@@ -196,7 +218,7 @@ static void work(struct scheduler *s)
         const int64_t now = clock_ns();
 
         if (!list_empty(&s->ready) && (now < s->next_poll || s->n_idle > 0)) {
-            run_first_ready_loop(s);
+            run_first_ready_loop(s, now);
         } else if (s->n_idle > 0 && now >= s->next_leave) {
             s->next_leave = now + LEAVE_NS;
             return;
@@ -206,7 +228,7 @@ static void work(struct scheduler *s)
     }
 }
 
-/* A thread that has worked gives its free memory back once it has been spare for a while. */
+/* What a thread has allocated may be freed long after it has left, so it goes on trimming its arena. */
 static void wait_for_alarm(struct scheduler *s, bool has_worked)
 {
     struct epoll_event e;
@@ -216,17 +238,15 @@ static void wait_for_alarm(struct scheduler *s, bool has_worked)
     unlock(s);
     while ((n = epoll_wait(s->spare_fd, &e, 1, has_worked ? TRIM_MS : -1)) <= 0) {
         ASSERT(n == 0 || errno == EINTR);
-        if (n == 0) {
+        if (n == 0)
             trim_arena();
-            has_worked = false;
-        }
     }
     lock(s);
     s->n_spare--;
 
     const int64_t now = clock_ns();
     s->next_leave = now + LEAVE_NS;
-    set_alarm(s, now + JOIN_NEXT_NS);
+    set_alarm(s, now + ALARM_AGAIN_NS);
 }
 
 void *scheduler_thread_main(void *arg)
@@ -262,7 +282,7 @@ struct scheduler *scheduler_new(struct heap *heap)
         !watch_counter(s->events_fd, &s->wake_fd) || !watch_counter(s->events_fd, &s->timer_fd) ||
         !watch_counter(s->spare_fd, &s->alarm_fd))
         start_failed("an event loop", errno);
-    /* The lock is held for less than a microsecond, so spinning for it is cheaper than sleeping. */
+    /* The lock is held for a few microseconds at most, so spinning for it is cheaper than sleeping. */
     s->lock = (pthread_mutex_t)PTHREAD_ADAPTIVE_MUTEX_INITIALIZER_NP;
     list_init(&s->loops);
     list_init(&s->ready);

@@ -528,7 +528,7 @@ static void merge_shares(struct collection *c)
         const struct share *s = container_of(it, struct share, link);
         if (s->loop != c->of->loop)
             add_loop(n, s->name, s->back ? s->waited_ns : COLLECT_NS,
-                     s->owner ? (double)loop_busy_ns(s->loop) / NS_PER_S : -1);
+                     s->owner ? (double)loop_cpu_ns(s->loop) / NS_PER_S : -1);
         if (!s->back)
             continue;
         if (s->lag.image) {

@@ -88,7 +88,8 @@ work:
     /* The lock is free here, which the code doesn't allow. That only adds orders of events. */
     if
     :: atomic { len(ready) > 0 ->
-                ready ? l; assert(state[l] == READY); state[l] = RUNNING; polls = has_socket_events[l]; unlock() };
+                ready ? l; assert(state[l] == READY); state[l] = RUNNING; polls = has_socket_events[l];
+                has_socket_events[l] = false; unlock() };
        send_wake();
        d_step { threads_in[l]++; assert(threads_in[l] == 1); has_mail[l] = false; has_bytes[l] = has_bytes[l] && !polls };
        if
@@ -99,12 +100,9 @@ work:
        :: is_blocked[l] = true; false
        :: skip
        fi;
+       is_unwatched[l] = is_unwatched[l] && !polls;
        d_step {
            threads_in[l]--;
-           if
-           :: polls -> has_socket_events[l] = false; is_unwatched[l] = false
-           :: else
-           fi;
            i = state[l]; state[l] = SLEEPING;
            if
            :: i == WOKEN -> make_ready(l)

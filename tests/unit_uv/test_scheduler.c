@@ -4,6 +4,7 @@
 #include <semaphore.h>
 #include <stdatomic.h>
 #include <sys/socket.h>
+#include <time.h>
 #include <unistd.h>
 
 enum { LOOPS = 16 };
@@ -234,21 +235,28 @@ TEST(scheduler, a_loop_runs_on_one_thread_at_a_time)
     CHECK_EQ(all_visits, TRAVELLERS * STEPS);
 }
 
-static void sleep_20_ms(void *index)
+/* ---- processor time ---- */
+
+enum { WORK_NS = 50 * NS_PER_MS };
+
+static void compute_or_sleep(void *index)
 {
-    if (index)
-        return;
-    usleep(20000);
+    const clock_t end = clock() + WORK_NS / (NS_PER_S / CLOCKS_PER_SEC);
+
+    while (index == (void *)0 && clock() < end)
+        continue;
+    if (index == (void *)1)
+        usleep(WORK_NS / 1000);
 }
 
-/* The time of a callback counts for its loop, whichever thread has run it. */
-TEST(scheduler, a_loop_counts_its_busy_time)
+/* A loop is charged the processor time of its callbacks, whichever thread has run them, and not the time for which they have waited. */
+TEST(scheduler, a_loop_counts_its_own_processor_time)
 {
     start_loops();
-    post_to_each(sleep_20_ms);
+    post_to_each(compute_or_sleep);
     for (int i = 0; i < LOOPS; i++)
         loop_stop(loops[i], NULL);
     io_uv_run(io);
-    CHECK(loop_busy_ns(loops[0]) >= 20 * NS_PER_MS);
+    CHECK(loop_cpu_ns(loops[0]) > WORK_NS / 2 && loop_cpu_ns(loops[1]) < WORK_NS / 2);
     io_uv_drop(io);
 }

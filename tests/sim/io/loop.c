@@ -298,7 +298,7 @@ int64_t loop_spent(const struct loop *l)
 }
 
 /* A simulated callback takes no time. */
-int64_t loop_busy_ns(const struct loop *l)
+int64_t loop_cpu_ns(const struct loop *l)
 {
     return 0;
 }

@@ -1,97 +1,32 @@
 #!/usr/bin/python3
-"""weir beside a warm Apache Kafka: the same clients and the same work, one after the other.
+"""weir beside a warm Apache Kafka: the same clients and the same work, in alternating turns.
 
-Results at full scale are kept for their commit, so a row that runs alone later joins them. As soon as a commit has all the headline rows,
-its results are written into README.md and docs/benchmarks.md."""
+A run of all published rows writes its results into README.md and docs/benchmarks.md. Results of different runs are never mixed."""
 import argparse
 import contextlib
-import multiprocessing
-import shutil
-import signal
+import json
 import sys
-import traceback
 
 import systems
-import frame
+import contenders
 import publish
 import tables
-from harness import BUILD, cleanup
+from harness import BUILD
 from harness.commits import clean_commit
 from rows import ROWS
 
-RESULTS = BUILD / "bench-results"
-HANGS_AFTER_S = 180  # beyond the time that a row should take
+RESULTS = BUILD / "bench-results.json"
 
 
-@contextlib.contextmanager
-def own_cleanup():
-    """What the body gives to the harness's at_end() happens at the body's end."""
-    with contextlib.ExitStack() as stack, cleanup.owner(stack.callback):
-        yield
-
-
-@contextlib.contextmanager
-def time_limit(seconds):
-    def expire(*_):
-        raise RuntimeError(f"the row hasn't ended after {seconds:.0f} s")
-    signal.signal(signal.SIGALRM, expire)
-    signal.alarm(int(seconds))
-    try:
-        yield
-    finally:
-        signal.alarm(0)
-
-
-def measure_site(rows, system, scale, directory):
-    """Measures rows that have the same site. It runs in a process of its own, so that a site may move into a private network."""
-    has_failed = False
-    with own_cleanup():
-        site = rows[0].site(systems.SYSTEMS[system])
-        for row in rows:
-            try:
-                site.delete_topics()
-                with time_limit(frame.WARM_UP_LIMIT_S * scale ** 2 + frame.TURNS * row.seconds * scale + HANGS_AFTER_S), own_cleanup():
-                    publish.save(directory, row, system, frame.measure(site, row, scale))
-            except Exception:  # the other rows are still useful
-                print(f"FAILED: {row.name} of {system}", traceback.format_exc(), *(node.tail() for node in site.nodes), sep="\n", file=sys.stderr)
-                has_failed = True
-    sys.exit(has_failed)
-
-
-def in_own_process(function, *arguments):
-    """Returns whether it has succeeded."""
-    child = multiprocessing.get_context("fork").Process(target=function, args=arguments)
-    child.start()
-    try:
-        child.join()
-    finally:
-        child.terminate()  # not kill(): it has to stop its nodes
-        child.join()
-        shutil.rmtree(systems.DATA, ignore_errors=True)
-    return child.exitcode == 0
-
-
-def measure_all(rows, system_names, scale, directory):
-    """Returns whether all have succeeded. The sites with headlines come first, so that a run that is interrupted can be published."""
-    has_succeeded = True
-    for site in dict.fromkeys(row.site for row in sorted(rows, key=lambda row: not row.has_headline)):
-        for system in system_names:
-            if here := [row for row in rows if row.site == site and system in row.systems]:
-                has_succeeded &= in_own_process(measure_site, here, system, scale, directory)
-    return has_succeeded
-
-
-def report(rows, results, commit):
-    lines, published = tables.measured(rows, results), [row for row in ROWS if row.published]
-    print(tables.gains("median (range)", lines), tables.targets(lines), tables.conditions(rows, results), sep="\n")
-    missing = [row.name for row in published if row.has_headline and set(results.get(row.name, ())) != set(row.systems)]
-    if not commit:
-        print("Not published: that takes the full scale, and a tree whose changes are committed.")
-    elif missing:
-        print(f"Not published: commit {commit} still needs ONLY={','.join(missing)}.")
-    else:
-        publish.publish(published, results, commit)
-        print(f"README.md and docs/benchmarks.md have the figures of commit {commit}.")
+def measure_all(rows, programs, scale, results):
+    """Fills `results`, row by row. Returns whether all rows have succeeded."""
+    for site in dict.fromkeys(row.site for row in rows):
+        with contextlib.closing(contenders.measure_site([row for row in rows if row.site == site], programs, scale)) as measured:
+            for row, result in measured:
+                if result:
+                    results[row.name] = result
+                    RESULTS.write_text(json.dumps(results, indent=1))
+    return len(results) == len(rows)
 
 
 def main():
@@ -104,17 +39,20 @@ def main():
     only = names if args.only == "all" else args.only.split(",") if args.only else [row.name for row in ROWS if row.published]
     if not set(only) <= set(names):
         parser.error(parser.epilog)
-    commit = clean_commit(ignored="*.md") if args.scale == 1 else None
-    if args.scale == 1 and not args.only and not commit:
+    programs, results = {name: systems.SYSTEMS[name] for name in args.system.split(",")}, {}
+    rows = [row for row in ROWS if row.name in only and set(row.systems) & set(programs)]
+    publishes, commit = not args.only and args.scale == 1 and programs == systems.SYSTEMS, clean_commit(ignored="*.md")
+    if publishes and not commit:
         parser.error("published figures name their commit: commit your changes, or choose rows or a scale")
-    rows, directory = [row for row in ROWS if row.name in only], RESULTS / (commit or "trial")
-    if not commit:
-        shutil.rmtree(directory, ignore_errors=True)
-    directory.mkdir(parents=True, exist_ok=True)
     try:
-        return 0 if measure_all(rows, args.system.split(","), args.scale, directory) else "Some rows have failed: see above."
+        has_succeeded = measure_all(rows, programs, args.scale, results)
     finally:
-        report(rows, publish.load(directory), commit)
+        lines = tables.measured(rows, results)
+        print(tables.gains("median (range)", lines), tables.targets(lines), tables.conditions(rows, results), sep="\n")
+    if publishes:
+        publish.publish(rows, results, commit)
+        print(f"README.md and docs/benchmarks.md have the figures of commit {commit}.")
+    return 0 if has_succeeded else "Some rows have failed: see above."
 
 
 if __name__ == "__main__":

@@ -3,12 +3,14 @@
  *   floor records DIRECTORY COUNT RATE   three nodes replicate RATE frames of 300 bytes a second, and send them to a consumer
  *   floor batches DIRECTORY COUNT        they replicate frames of 64 KiB at full speed, without a consumer
  *   floor sync DIRECTORY COUNT RATE      one process appends RATE frames of 300 bytes a second, and syncs each
+ *   floor tls DIRECTORY MEGABYTES KEYS   one process reads a file from the page cache, and sends it over TLS. KEYS: a key and its certificate
  *
  * Prints one line of JSON. The files stay, so that the caller can count their write-back and leave out their deletion. */
 #include <fcntl.h>
 #include <isa-l/crc.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <openssl/ssl.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -294,6 +296,55 @@ static void measure_nodes(const char *dir, size_t frame, long count, long rate)
            all.ru_nvcsw + all.ru_nivcsw);
 }
 
+/* ---- TLS ---- */
+
+enum { TLS_RECORD = 16 * 1024 };
+
+static SSL *tls_on(int fd, const char *keys)
+{
+    SSL *ssl = SSL_new(SSL_CTX_new(TLS_method()));
+
+    check(ssl && SSL_set_fd(ssl, fd) == 1, "SSL_new");
+    if (keys)
+        check(SSL_use_certificate_chain_file(ssl, keys) == 1 &&
+                  SSL_use_PrivateKey_file(ssl, keys, SSL_FILETYPE_PEM) == 1,
+              keys);
+    check((keys ? SSL_accept(ssl) : SSL_connect(ssl)) == 1, "handshake");
+    return ssl;
+}
+
+static double cpu_seconds(void)
+{
+    struct rusage own;
+
+    getrusage(RUSAGE_SELF, &own);
+    return seconds(own.ru_utime) + seconds(own.ru_stime);
+}
+
+/* Only the sender counts. The cipher is OpenSSL's default, as between weir and librdkafka. */
+static void measure_tls(const char *dir, off_t bytes, const char *keys)
+{
+    static char record[TLS_RECORD], block[1 << 20];
+    int files[PARTITIONS], reader, sender;
+
+    create_files(dir, files);
+    for (off_t at = 0; at < bytes; at += (off_t)sizeof(block))
+        write_all(files[0], block, sizeof(block));
+    connect_pair(&reader, &sender);
+    if (fork_child()) {
+        for (SSL *ssl = tls_on(reader, NULL); SSL_read(ssl, record, sizeof(record)) > 0;)
+            continue;
+        _exit(0);
+    }
+    SSL *ssl = tls_on(sender, keys);
+    const double before = cpu_seconds();
+    for (off_t at = 0; at < bytes; at += TLS_RECORD)
+        check(pread(files[0], record, TLS_RECORD, at) == TLS_RECORD &&
+                  SSL_write(ssl, record, TLS_RECORD) == TLS_RECORD,
+              "send");
+    printf("{\"cpu\": %.6f}\n", cpu_seconds() - before);
+}
+
 int main(int argc, char **argv)
 {
     if (argc == 5 && strcmp(argv[1], "records") == 0)
@@ -302,7 +353,9 @@ int main(int argc, char **argv)
         measure_nodes(argv[2], BATCH_FRAME, atol(argv[3]), NS_PER_S);
     else if (argc == 5 && strcmp(argv[1], "sync") == 0)
         measure_syncs(argv[2], atol(argv[3]), atol(argv[4]));
+    else if (argc == 5 && strcmp(argv[1], "tls") == 0)
+        measure_tls(argv[2], atol(argv[3]) * 1000 * 1000, argv[4]);
     else
-        check(false, "usage: floor records|batches|sync DIRECTORY COUNT [RATE]");
+        check(false, "usage: floor records|batches|sync|tls DIRECTORY COUNT [RATE|KEYS]");
     return 0;
 }

@@ -5,6 +5,7 @@ import shutil
 
 import systems
 from harness import BIN
+from harness.certificates import Authority
 from harness.process import run
 from measure import Meter, Reserve, Span
 
@@ -12,7 +13,7 @@ RATE = 500  # single records a second
 REPLICAS = 3
 BATCH_BYTES = 64 * 1024
 BATCH_RECORDS = 63  # of 1 KB, with their headers
-BATCHES_PER_S = 1000  # only sets the amount of work
+BATCHES_PER_S, TLS_MB_PER_S = 1000, 100  # they only set the amount of work
 
 
 @contextlib.contextmanager
@@ -40,6 +41,13 @@ def full_speed(seconds):
         used = turn()
     records = batches * BATCH_RECORDS
     return {"us": used["cpu"] / records * 1e6, "all_us": (used["cpu"] + span.kernel) / records * 1e6}
+
+
+def tls(seconds):
+    """pread() and SSL_write() of each record of TLS."""
+    megabytes = int(TLS_MB_PER_S * seconds)
+    with floor("tls", megabytes, Authority(systems.new_directory("floor-authority")).issue("floor")) as turn:
+        return {"send_s": turn()["cpu"] / megabytes * 1000}
 
 
 def syncs(seconds):

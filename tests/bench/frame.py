@@ -1,4 +1,4 @@
-"""What a row of the benchmark is, and how it is measured: warm up, then take three turns. README.md has an example."""
+"""What a row of the benchmark is, and how it is measured: warm up, then take turns. README.md has an example."""
 import contextlib
 import os
 import sys
@@ -10,10 +10,10 @@ import warmth
 from measure import Machine
 from sites import three_nodes
 
-TURNS = 3
 WARM_UP_TURN_S = 5
 WARM_UP_LIMIT_S = 600
 PRIMER_LIMIT_S = 180
+AFTER_PAUSE_S = 0.5
 COMPILERS_NICE = -10
 
 
@@ -43,6 +43,7 @@ class Row:
     figures: list
     site: Callable = three_nodes  # site(program) starts the nodes. Rows with the same function run on the same nodes, one after the other.
     seconds: float = 5  # of a measured turn
+    turns: int = 5
     cost: str = "us"  # the key of the figure that must stop falling. None: there is no warm-up, and so no gain, unless `is_start`.
     floor: Callable = None  # floor(seconds) does a turn with bare system calls, and returns figures under the same keys
     primer: Callable = None  # like `work`: the row's kinds of requests, but small and many. Kafka's warm-up begins with it.
@@ -54,12 +55,6 @@ class Row:
     @property
     def has_headline(self):
         return any(figure.headline for figure in self.figures)
-
-
-def show(site, row, phase, figures):
-    print(time.strftime("%T"), row.name, site.system, f"{phase}:", *(f"{key}={value:.4g}" for key, value in figures.items()),
-          file=sys.stderr, flush=True)
-    return figures
 
 
 def observed(site, turn, seconds):
@@ -85,40 +80,50 @@ def compilers_first(site):
         set_nice(os.nice(0))
 
 
-def prime(site, row, scale):
-    """A JVM optimizes a method after some ten thousand calls, which a row with few requests would take very long to make."""
-    end = time.monotonic() + PRIMER_LIMIT_S * scale ** 2
-    with contextlib.contextmanager(row.primer)(site) as turn:
-        while True:
-            figures = show(site, row, "primer", observed(site, turn, WARM_UP_TURN_S * scale))
-            if figures["compiling"] <= warmth.MOST_COMPILING or time.monotonic() > end:
-                return
+class Measurement:
+    """One row for one system. contenders.py calls the steps warm_up() and take_turn()."""
 
+    def __init__(self, name, site, row, turn, scale):
+        self.name, self.site, self.row, self.turn, self.scale = name, site, row, turn, scale
+        self.result = {"turns": [], "floor": []}
 
-def warm_up(site, row, turn, scale):
-    """Returns whether the system became warm. Without a JVM that takes one turn, which creates the files."""
-    has_jvm = site.system == "kafka" or row.has_java_client
-    turns, end = [], time.monotonic() + WARM_UP_LIMIT_S * scale ** 2  # a short run can't warm Kafka, so it hardly tries
-    if row.primer and site.system == "kafka":
-        prime(site, row, scale)
-    while not turns or time.monotonic() < end:
-        figures = show(site, row, "warm-up", observed(site, turn, min(row.seconds, WARM_UP_TURN_S) * scale))
-        turns.append(warmth.Turn(figures[row.cost], figures["compiling"]))
-        if not has_jvm or warmth.is_warm(turns):
-            return True
-    return False
+    def _show(self, phase, figures):
+        print(time.strftime("%T"), self.row.name, self.name, f"{phase}:", *(f"{key}={value:.4g}" for key, value in figures.items()),
+              file=sys.stderr, flush=True)
+        return figures
 
+    def _observe(self, phase, turn, seconds):
+        return self._show(phase, observed(self.site, turn, seconds * self.scale))
 
-def measure(site, row, scale):
-    """The result of one row for one system. weir's turns alternate with those of the floor."""
-    result = {"turns": [], "floor": []}
-    with contextlib.contextmanager(row.work)(site) as turn:
+    def _prime(self):
+        """A JVM optimizes a method after some ten thousand calls, which a row with few requests would take very long to make."""
+        end = time.monotonic() + PRIMER_LIMIT_S * self.scale ** 2
+        with contextlib.contextmanager(self.row.primer)(self.site) as turn:
+            while self._observe("primer", turn, WARM_UP_TURN_S)["compiling"] > warmth.MOST_COMPILING and time.monotonic() < end:
+                pass
+
+    def _becomes_warm(self):
+        """Without a JVM that takes one turn, which creates the files."""
+        is_kafka = self.site.system == "kafka"
+        turns, end = [], time.monotonic() + WARM_UP_LIMIT_S * self.scale ** 2  # a short run can't warm Kafka, so it hardly tries
+        if self.row.primer and is_kafka:
+            self._prime()
+        while not turns or time.monotonic() < end:
+            figures = self._observe("warm-up", self.turn, min(self.row.seconds, WARM_UP_TURN_S))
+            turns.append(warmth.Turn(figures[self.row.cost], figures["compiling"]))
+            if not (is_kafka or self.row.has_java_client) or warmth.is_warm(turns):
+                return True
+        return False
+
+    def warm_up(self):
         began = time.monotonic()
-        with compilers_first(site):
-            result["warm"] = warm_up(site, row, turn, scale) if row.cost else row.is_start
-        result["warm_up_s"] = time.monotonic() - began
-        for _ in range(TURNS):
-            result["turns"].append(show(site, row, "turn", observed(site, turn, row.seconds * scale)))
-            if row.floor and site.system == "weir":
-                result["floor"].append(show(site, row, "floor", row.floor(row.seconds * scale)))
-    return result
+        with compilers_first(self.site):
+            self.result["warm"] = self._becomes_warm() if self.row.cost else self.row.is_start
+        self.result["warm_up_s"] = time.monotonic() - began
+
+    def take_turn(self):
+        """The timers of a JVM that was paused are all due at once, and that isn't counted. The floor's turn follows weir's."""
+        time.sleep(AFTER_PAUSE_S)
+        self.result["turns"].append(self._observe("turn", self.turn, self.row.seconds))
+        if self.row.floor and self.name == "weir":
+            self.result["floor"].append(self._show("floor", self.row.floor(self.row.seconds * self.scale)))

@@ -64,11 +64,11 @@ class Meter:
     def _running(self):
         return [node for node in self.nodes if node.alive()]
 
-    def _threads(self):
+    def threads(self):
         return [thread for node in self._running() for thread in Path(f"/proc/{node.pid}/task").iterdir()]
 
     def compiler_threads(self):
-        return [thread for thread, name in of_each(self._threads(), lambda t: (t / "comm").read_text()).items() if "CompilerThre" in name]
+        return [thread for thread, name in of_each(self.threads(), lambda t: (t / "comm").read_text()).items() if "CompilerThre" in name]
 
     def cpu(self):
         """Seconds of processor time."""
@@ -79,7 +79,7 @@ class Meter:
         return sum(map(thread_seconds, self.compiler_threads()))
 
     def switches(self):
-        statuses = of_each(self._threads(), lambda thread: (thread / "status").read_text()).values()
+        statuses = of_each(self.threads(), lambda thread: (thread / "status").read_text()).values()
         return sum(map(int, re.findall(r"ctxt_switches:\s+(\d+)", "".join(statuses))))
 
     def mib_per_node(self):

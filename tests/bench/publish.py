@@ -1,6 +1,5 @@
-"""Keeps the results of a commit, and writes them into README.md and docs/benchmarks.md."""
+"""Writes the results of a run into README.md and docs/benchmarks.md."""
 import datetime
-import json
 import os
 import re
 
@@ -9,18 +8,6 @@ import tables
 from harness import ROOT
 
 README, BENCHMARKS = "README.md", "docs/benchmarks.md"
-
-
-def save(directory, row, system, result):
-    (directory / f"{row.name}.{system}.json").write_text(json.dumps(result, indent=1))
-
-
-def load(directory):
-    results = {}
-    for path in directory.glob("*.json"):
-        row, system = path.stem.rsplit(".", 1)
-        results.setdefault(row, {})[system] = json.loads(path.read_text())
-    return results
 
 
 def replace_table(path, name, table):

@@ -1,4 +1,4 @@
-"""weir and Kafka as the benchmarks run them: with their default settings, and in build/bench. Import it before `harness`.
+"""weir and Kafka as the benchmarks run them: with nearly their default settings, and in build/bench. Import it before `harness`.
 A benchmark that is interrupted then stops all that it has started."""
 import re
 import shutil
@@ -12,6 +12,8 @@ from harness import BUILD, kafka
 from harness.node import WEIR, Node, WeirProgram
 
 DATA = BUILD / "bench"
+LOOPS = 16  # as on a server with 32 cores
+LONGER_THAN_A_PAUSE_MS = 3_600_000
 INTERRUPTS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 Java = namedtuple("Java", "version program")
@@ -48,13 +50,11 @@ def client_java(class_path, *words):
 
 
 class Weir(WeirProgram):
-    settings = []
-
-    def __init__(self, binary=WEIR):
-        self.binary = binary
+    def __init__(self, binary=WEIR, loops=LOOPS):
+        self.binary, self.settings = binary, [f"num.serving.threads={loops}"]
 
     def node(self, directory, settings=()):
-        node = Node(directory, settings)
+        node = Node(directory, [*self.settings, *settings])
         node.binary = self.binary
         return node
 
@@ -64,7 +64,10 @@ class Weir(WeirProgram):
 
 class Kafka(kafka.KafkaProgram):
     """With the heap and the collector of Kafka's own start scripts. It logs only errors. Its compilers' threads never end, so
-    that their processor time can be read."""
+    that their processor time can be read. A pause of all nodes causes no election, and no follower leaves an ISR."""
+
+    settings = [*kafka.KafkaProgram.settings, *(f"{name}={LONGER_THAN_A_PAUSE_MS}" for name in (
+        "controller.quorum.fetch.timeout.ms", "broker.session.timeout.ms", "replica.lag.time.max.ms"))]
 
     def java(self, *words):
         """Only formats directories, which isn't worth an archive of classes."""

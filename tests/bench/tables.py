@@ -1,4 +1,4 @@
-"""Turns results into tables in Markdown. `results` maps a row's name and then a system to what frame.measure() has returned."""
+"""Turns results into tables in Markdown. `results` maps a row's name and then a system to the result of its frame.Measurement."""
 from statistics import median
 
 from harness import kafka
@@ -20,7 +20,7 @@ def is_rate(figure):
 def why_no_gain(result, figure):
     """None if weir's figure may be compared with Kafka's."""
     both = [values(result, figure.key, system) for system in ("weir", "kafka")]
-    if not all(turns and median(turns) for turns in both):
+    if not all(turns and all(turns) for turns in both):
         return "–"
     if not result["kafka"]["warm"]:
         return "none: Kafka wasn't warm"
@@ -29,17 +29,23 @@ def why_no_gain(result, figure):
     return None
 
 
-def gain(result, figure):
-    ratio = median(values(result, figure.key, "weir")) / median(values(result, figure.key, "kafka"))
-    return ratio if is_rate(figure) else 1 / ratio
+def ratios(result, figure, of, to):
+    """One for each pair of turns, which were taken one after the other."""
+    return [a / b for a, b in zip(values(result, figure.key, of), values(result, figure.key, to))]
+
+
+def gains_of_pairs(result, figure):
+    return ratios(result, figure, "weir", "kafka") if is_rate(figure) else ratios(result, figure, "kafka", "weir")
 
 
 def number(value):
     return f"{value:.3g}" if value < 100 else f"{value:,.0f}"
 
 
-def times(ratio):
-    return f"{ratio:.{0 if ratio >= 10 else 1 if ratio >= 1 else 2}f} ×"
+def times(pairs):
+    def factor(ratio):
+        return f"{ratio:.{0 if ratio >= 10 else 1 if ratio >= 1.5 else 2}f}"
+    return f"{factor(median(pairs))} × ({factor(min(pairs))}–{factor(max(pairs))})"
 
 
 def with_unit(value, figure):
@@ -62,22 +68,32 @@ def measured(rows, results):
 
 def headlines(lines):
     others = [(what, result, figure) for what, result, figure in lines if not figure.headline and not why_no_gain(result, figure)]
-    others.sort(key=lambda line: gain(*line[1:]), reverse=True)
+    others.sort(key=lambda line: median(gains_of_pairs(*line[1:])), reverse=True)
     return [(what, result, figure) for what, result, figure in lines if figure.headline] + others[-WEAKEST:]
 
 
 def gains(title, lines):
     return markdown([title, f"Kafka {kafka.VERSION}", "weir", "weir's gain"],
-                    [[what, cell(result, figure, "kafka"), cell(result, figure, "weir"), why_no_gain(result, figure) or times(gain(result, figure))]
-                     for what, result, figure in lines])
+                    [[what, cell(result, figure, "kafka"), cell(result, figure, "weir"),
+                      why_no_gain(result, figure) or times(gains_of_pairs(result, figure))] for what, result, figure in lines])
+
+
+def builds(row, result):
+    """Each build of weir, and its ratio to the first."""
+    first = next(iter(result))
+
+    def with_ratio(figure, name):
+        has_ratio = name != first and all(values(result, figure.key, first))
+        return cell(result, figure, name) + (f": {median(ratios(result, figure, name, first)):.2f} ×" if has_ratio else "")
+    return markdown([row.what, *result], [[figure.what, *(with_ratio(figure, name) for name in result)] for figure in row.figures])
 
 
 def verdict(result, figure):
     target, ours = figure.target, values(result, figure.key, "weir")
     base = values(result, figure.key, target.of) if target.of else [1]
-    if not ours or not base or not median(base) or target.of == "kafka" and why_no_gain(result, figure):
+    if not ours or not base or not all(base) or target.of == "kafka" and why_no_gain(result, figure):
         return "–"
-    reached = median(ours) / median(base)
+    reached = median(ratios(result, figure, "weir", target.of) if target.of else ours)
     is_met = reached >= target.limit if is_rate(figure) else reached <= target.limit
     return ("met" if is_met else "**missed**") + (f": {reached:.2f} ×" if target.of else "")
 

@@ -8,13 +8,17 @@ $(B)/bench_load: tests/bench/load.c
 	$(CC) $(ALL_CFLAGS) $< -o $@ -lrdkafka
 $(B)/bench_floor: tests/bench/floor.c
 	@mkdir -p $(@D)
-	$(CC) $(ALL_CFLAGS) $< -o $@ -lisal
+	$(CC) $(ALL_CFLAGS) $< -o $@ -lisal -lssl -lcrypto
+$(B)/bench_saturate: tests/bench/saturate.c
+	@mkdir -p $(@D)
+	$(CC) $(ALL_CFLAGS) $< -o $@
 $(B)/bench_slow_syncs.so: tests/bench/slow_syncs.c
 	@mkdir -p $(@D)
 	$(CC) $(ALL_CFLAGS) -fPIC -shared $< -o $@
 SCALE ?= 1
-bench: ## weir beside Apache Kafka; writes the README's table (ONLY=rows|all SCALE=factor SYSTEM=kafka,weir; needs Java and Maven)
-	@$(BUILD) all $(B)/bench_delay $(B)/bench_load $(B)/bench_floor $(B)/bench_slow_syncs.so
+bench-build:
+	@$(BUILD) all $(B)/bench_delay $(B)/bench_load $(B)/bench_floor $(B)/bench_saturate $(B)/bench_slow_syncs.so
+bench: bench-build ## weir beside Apache Kafka; writes the README's table (ONLY=rows|all SCALE=factor SYSTEM=kafka,weir; needs Java and Maven)
 	/usr/bin/python3 tests/bench/bench.py --scale $(SCALE) $(if $(ONLY),--only $(ONLY)) $(if $(SYSTEM),--system $(SYSTEM))
 bench-faults: ## only the gaps that kills, full disks and vanished machines cause (TURNS=n of each, ONLY=faults; needs root)
 	@$(BUILD) all
@@ -41,4 +45,4 @@ bench-metadata: ## one image of a million partitions: memory, snapshot, start, d
 		build/opt/bench_commits build/bench-metadata/3 3
 	@rm -rf build/bench-metadata
 
-.PHONY: bench bench-faults bench-clients bench-metadata
+.PHONY: bench bench-build bench-faults bench-clients bench-metadata

@@ -37,12 +37,12 @@ def line(unit="ms", latency=False, warm=True, busy=0.5):
     def result(values, warm, busy):
         return {"turns": [{"x": value, "busy": busy} for value in values], "warm": warm}
     figure = SimpleNamespace(key="x", unit=unit, latency=latency, headline=False, target=SimpleNamespace(limit=0.5, of="kafka"))
-    return "x", {"kafka": result([90, 6, 8], warm, busy), "weir": result([1, 3, 2], True, 0.1)}, figure
+    return "x", {"kafka": result([90, 6, 8], warm, busy), "weir": result([1, 2, 4], True, 0.1)}, figure
 
 
-def test_gain_is_that_of_the_medians():
-    assert "| x | 8 ms (6–90) | 2 ms (1–3) | 4.0 × |" in tables.gains("", [line()])
-    assert "| 0.25 × |" in tables.gains("", [line(unit="/s")])
+def test_gain_is_the_median_of_the_pairs_ratios():
+    assert "| x | 8 ms (6–90) | 2 ms (1–4) | 3.0 × (2.0–90) |" in tables.gains("", [line()])
+    assert "| 0.33 × (0.01–0.50) |" in tables.gains("", [line(unit="/s")])
 
 
 def test_cold_kafka_gives_no_gain_and_meets_no_target():

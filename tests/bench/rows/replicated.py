@@ -27,6 +27,7 @@ def traffic(topic, **settings):
 
 def traffic_figures(cpu_target=None, p99_target=None, headline=False):
     return [Figure("us", "µs", "processor time for a record", cpu_target, headline=headline),
+            Figure("switches", "", "wake-ups for a record"),
             Figure("p50_ms", "ms", "time to the acknowledgement, median", latency=True, headline=headline),
             Figure("p99_ms", "ms", "time to the acknowledgement, 99th percentile", p99_target, latency=True)]
 
@@ -108,7 +109,7 @@ ROWS = [
         traffic_figures(headline=True)),
     Row("steady", "20,000 records of 1 KB a second", traffic("steady", **STEADY), traffic_figures()),
     Row("checkpoints", "20,000 records of 1 KB a second, over three checkpoints", traffic("checkpoints", **STEADY),
-        traffic_figures(p99_target=Target(10))[1:], seconds=CHECKPOINT_S, systems=("weir",)),
+        traffic_figures(p99_target=Target(10))[2:], seconds=CHECKPOINT_S, turns=3, systems=("weir",)),
     Row("full_speed", "Java producer at full speed", full_speed, [
         Figure("us", "µs", "processor time for a record of 1 KB", headline=True),
         Figure("all_us", "µs", "processor time with the kernel's threads", Target(1.2, "floor"), headline=True),

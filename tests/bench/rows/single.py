@@ -2,6 +2,7 @@
 import itertools
 import time
 
+import floors
 import probe
 from frame import Figure, Row, Target
 from measure import Meter, Reserve, Span
@@ -47,8 +48,9 @@ def bulk_row(name, what, size=SIZE, tls=False, published=True, **producer):
         topics = (f"{name}-{number}" for number in itertools.count())
         yield lambda seconds: turn(site, next(topics), GB_PER_S * seconds)
 
-    figures = [Figure("store_s", "s", "processor time to store 1 GB"), Figure("send_s", "s", "processor time to send 1 GB")]
-    return Row(name, f"one replica, {what}", work, figures, cost="both_s", published=published)
+    figures = [Figure("store_s", "s", "processor time to store 1 GB"),
+               Figure("send_s", "s", "processor time to send 1 GB", Target(1.3, "floor") if tls else None)]
+    return Row(name, f"one replica, {what}", work, figures, cost="both_s", floor=floors.tls if tls else None, published=published)
 
 
 def requests(site):

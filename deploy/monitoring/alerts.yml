@@ -116,7 +116,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The thread {{ $labels.loop }} of {{ $labels.instance }} doesn't respond"
-          action: "If it is the pool or a serving thread, a disk hangs: look at the kernel's log; otherwise restart the node, and report the bug with the node's log."
+          action: "If it is the pool or a serving loop, a disk hangs: look at the kernel's log; otherwise restart the node, and report the bug with the node's log."
 
       - alert: WeirRecordsLost
         expr: weir_lost_offsets > 0
@@ -256,7 +256,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Requests wait {{ $value | humanizeDuration }} for a thread on {{ $labels.instance }}"
-          action: "If weir_loop_cpu_seconds_total shows a busy serving thread, raise num.serving.threads or add brokers; otherwise the machine lacks processors or request memory, or a disk blocks the thread."
+          action: "If weir_loop_cpu_seconds_total shows a busy serving loop, raise num.serving.threads or add brokers; otherwise the machine lacks processors or request memory, or a disk blocks the thread."
 
       - alert: WeirRequestsSlow
         expr: max by (instance) (rate(weir_request_phase_duration_seconds_sum{phase="local"}[5m]) / rate(weir_request_phase_duration_seconds_count{phase="local"}[5m]) > 500 / 1000)

@@ -57,5 +57,5 @@ enum err inspect_roots(const struct inspection *x, struct arena *a, struct backu
 
     if (!err && !object_id_eq(&x->newest, &x->last_complete))
         err = inspect_point(x, &x->newest, a, out);
-    return err ?: inspect_point(x, &x->draft, a, out);
+    return err ?: inspect_point(x, &x->without_receipt, a, out) ?: inspect_point(x, &x->draft, a, out);
 }

@@ -267,6 +267,14 @@ static enum err list_objects(struct sweep *s, struct object_filter *listed, stru
 
 /* ---- the audit ---- */
 
+static struct object_id find_reported_without_receipt(const struct sweep *s)
+{
+    for (int i = s->points.unconfirmed.n; i-- > 0;)
+        if (point_number(&s->points.unconfirmed.v[i]) == s->complete_point)
+            return s->points.unconfirmed.v[i];
+    return (struct object_id){0};
+}
+
 /* A last complete point that is gone is damage only until the brokers no longer report it. So deleting such a point lets removal go on. */
 static enum err audit_roots(struct sweep *s, const struct object_filter *listed, const struct image *image)
 {
@@ -278,6 +286,7 @@ static enum err audit_roots(struct sweep *s, const struct object_filter *listed,
                                  .newest = has_points ? s->points.v[s->points.n - 1] : (struct object_id){0},
                                  .last_complete =
                                      has_points && has_complete ? s->last_complete : (struct object_id){0},
+                                 .without_receipt = find_reported_without_receipt(s),
                                  .image = image};
     struct backup_damage *damage = &s->damage;
 

@@ -385,6 +385,27 @@ BUCKET_TEST(bucket_sweep, misses_the_reported_point)
     sweep_drop(&s);
 }
 
+static uint32_t report_point_1(const struct sweep *s)
+{
+    return 1;
+}
+
+/* The writer continues a point that has lost its receipt. So it must learn which of that point's records are lost too. */
+BUCKET_TEST(bucket_sweep, audits_the_reported_point_without_its_receipt)
+{
+    const struct sample lost = sample_objects();
+    const struct object_id receipt = point_receipt(&lost.point.id);
+
+    CHECK_OK(point_write(&w.call, &lost.point, INT64_MAX));
+    CHECK(!sweep_times(1) && !bucket_wait(&w.call, QUARTER_MS));
+    s3_server_remove(w.server, key_of(&receipt));
+    s3_server_remove(w.server, key_of(&lost.runs[2].index.id));
+    struct sweep s = new_round(&watch);
+    s.find_reported_point = report_point_1;
+    CHECK(!sweep_survey(&s, w.image) && damage_has_series(&s.damage, 9));
+    sweep_drop(&s);
+}
+
 /* A clock that jumps ahead by a year costs an eighth of the points, and one that jumps back none. */
 TEST(bucket_sweep, expires_little_after_a_jump)
 {

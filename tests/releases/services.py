@@ -41,6 +41,8 @@ def observe(node):
     registry = Registry(node.registry)
     until("the registry has loaded its schemas", lambda: registry.code(path="/subjects") == 200)
     seen = {path: registry.get(path)[1] for path in ("/subjects", "/schemas?deleted=true", "/config/orders-value")}
+    for version in seen["/schemas?deleted=true"]:
+        version.pop("guid", None)  # 0.3.0 had none
     seen["history"] = node.weir("consume --topic history --partition 0 --offset earliest --max-messages 5").stdout
     seen["orders"] = query(node, "SELECT * FROM placed")
     return seen

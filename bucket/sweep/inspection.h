@@ -9,8 +9,8 @@ struct inspection {
     struct bucket_call *call;
     const struct object_filter *listed;            /* the list is newer than these roots */
     struct object_id draft, newest, last_complete; /* each may be no object */
-    struct object_id
-        without_receipt; /* a point that has lost its receipt; its writer continues it all the same */
+    /* A point that has lost its receipt. Its writer continues that point all the same. */
+    struct object_id without_receipt;
     const struct image *image;
 };
 /* Adds what is lost to `out`, in the arena. */

@@ -46,6 +46,7 @@ def many_packs(start_cluster, server):
     return old
 
 
+@pytest.mark.tsan
 def test_no_download_waits_for_a_slow_one(start_cluster, server, many_packs):
     """The first pack comes only when all others have been asked for. The records still arrive in their order."""
     def hold_first_pack(request):
@@ -66,6 +67,7 @@ def test_no_download_waits_for_a_slow_one(start_cluster, server, many_packs):
     assert numbers(new, "t") == list(range(PACKS))
 
 
+@pytest.mark.tsan
 def test_a_command_waits_for_an_overloaded_server(server, many_packs):
     """It says so. A wrong key ends it at once, although other requests are waiting."""
     def slow_down(request):

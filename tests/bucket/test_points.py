@@ -202,6 +202,7 @@ def point_age(node):
     return scrape(node).get("weir_backup_point_age_seconds")
 
 
+@pytest.mark.tsan
 def test_a_lost_pack_is_replaced_without_an_operator(start_cluster, bucket):
     cluster = start_cluster("backup.interval.ms=200", "bucket.grace.ms=4000", nodes=1)
     clients.create_topic(cluster, "t")

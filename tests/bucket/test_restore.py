@@ -193,6 +193,7 @@ def test_tiered_records_come_back_anywhere(start_cluster, bucket):
 
 
 @pytest.mark.basic
+@pytest.mark.tsan
 def test_a_deleted_topic_comes_back(tmp_path, start_cluster, bucket):
     """With its start, its group's offset, and without its open transaction. A topic that exists isn't touched."""
     cluster = start_cluster(*QUICK)
@@ -234,6 +235,7 @@ def test_a_topic_that_was_created_again_hides_no_older_one(start_cluster, bucket
     assert numbers(cluster, "t") == [1, 2]
 
 
+@pytest.mark.tsan
 def test_a_killed_restore_continues_with_its_point(start_cluster, bucket):
     """Although the original writes newer points meanwhile. Once it has finished, it changes nothing."""
     def kill_at(step):

@@ -39,6 +39,7 @@ def put_back(copy, directory):
 
 
 @pytest.mark.basic
+@pytest.mark.tsan
 def test_verify_names_the_lost_offsets(start_cluster, bucket):
     """Without a node, `weir backup verify` tells an intact point from a damaged one, which `delete` gives up."""
     def backup(*words, **options):

@@ -51,6 +51,7 @@ def check_all_records(cluster, settings=None):
 
 
 @pytest.mark.basic
+@pytest.mark.tsan
 def test_old_records_come_from_the_bucket(start_cluster):
     """A consumer gets every record in order, also from a new leader, and `weir get-offsets` shows where they are."""
     cluster = start_cluster(*QUICK)

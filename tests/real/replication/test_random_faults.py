@@ -26,7 +26,7 @@ from harness.disks import Image
 from harness.kafka import JavaProducer
 from harness.load import PARTITIONS
 from harness.network import Network
-from harness.node import SEVERAL_LOOPS, weir_program
+from harness.node import weir_program
 from harness.replica_files import NotWhole, check_indexes_and_epochs, compare_replicas
 from harness.wait import until
 from real.controllers import FREQUENT_SNAPSHOTS, others, wait_for_voters
@@ -44,7 +44,8 @@ GROWTH_MAX = {"heap": 128 << 10, "resident": 512 << 10, "files": 10}
 METRICS_PORT = 9404
 
 SETTINGS = [
-    *(setting.partition("=")[0] for setting in weir_program.settings), SEVERAL_LOOPS,  # without the other tests' longer timeouts
+    *(setting.partition("=")[0] for setting in weir_program.settings),  # without the other tests' longer timeouts
+    "num.serving.threads=16",  # as on a machine with 32 cores
     "min.insync.replicas=2", "group.initial.rebalance.delay.ms=0",
     f"offsets.topic.num.partitions={PARTITIONS}", "transaction.state.log.num.partitions=1",
     # What takes minutes or days by default happens within seconds.

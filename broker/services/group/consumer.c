@@ -150,7 +150,7 @@ static struct refusal find_member(struct step *s, const struct modern_group *mg,
 
 /* ---- Responses ---- */
 
-static void refuse(struct step *s, struct step_request *r, struct refusal why)
+void consumer_refuse_heartbeat(struct step *s, struct step_request *r, struct refusal why)
 {
     struct ConsumerGroupHeartbeatResponse *out = r->out;
 
@@ -254,7 +254,7 @@ void consumer_decide_heartbeat(struct step *s, struct group *g, struct modern_gr
     if (!why.err && !old && mg && mg->members.count >= (uint32_t)s->gs->config.consumer_max_size)
         why = (struct refusal){E_GROUP_MAX_SIZE_REACHED, "The group is full."};
     if (why.err) {
-        refuse(s, r, why);
+        consumer_refuse_heartbeat(s, r, why);
         return;
     }
     if (old)
@@ -327,7 +327,7 @@ void consumer_heartbeat(struct step *s, struct step_request *r)
     if (!why.err && in->member_epoch < 0)
         why = find_member(s, mg, in, &m);
     if (why.err) {
-        refuse(s, r, why);
+        consumer_refuse_heartbeat(s, r, why);
     } else if (in->member_epoch < 0) {
         handle_leave_heartbeat(s, g, m, r);
     } else if (upgrades) {

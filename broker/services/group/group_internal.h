@@ -494,6 +494,8 @@ void consumer_update_and_reconcile(struct step *s, struct slice group, struct mo
 /* Decides a ConsumerGroupHeartbeat. If g == NULL, `mg` is the group as it will be once the step's records are applied. */
 void consumer_decide_heartbeat(struct step *s, struct group *g, struct modern_group *mg,
                                struct step_request *r);
+struct refusal;
+void consumer_refuse_heartbeat(struct step *s, struct step_request *r, struct refusal why);
 void consumer_remove(struct step *s, struct group *g, struct modern_member *const *gone, int32_t n);
 
 /* ---- migration.c ---- */

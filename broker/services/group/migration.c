@@ -176,6 +176,16 @@ static bool has_shared_partition(const struct modern_group *mg)
     return false;
 }
 
+static const struct refusal HAS_CUSTOM_DATA = {
+    E_GROUP_ID_NOT_FOUND,
+    "The group uses the classic protocol, and can't be upgraded: a member's subscription or assignment is "
+    "malformed, "
+    "or has the user data of a custom assignor. Switch its members to one of Kafka's assignors first."};
+static const struct refusal SHARES_A_PARTITION = {
+    E_GROUP_ID_NOT_FOUND, "The group uses the classic protocol, and can't be upgraded: its assignor has "
+                          "given a partition to two members. "
+                          "Switch its members to one of Kafka's assignors first."};
+
 void migration_upgrade(struct step *s, struct group *g, struct step_request *r)
 {
     struct step_effects *fx = s->fx;
@@ -187,8 +197,7 @@ void migration_upgrade(struct step *s, struct group *g, struct step_request *r)
     first = fx->records.n;
     if (!record_upgrade(s, g)) {
         fx->records.n = 0;
-        group_refuse(r, E_GROUP_ID_NOT_FOUND);
-        group_respond(s, r);
+        consumer_refuse_heartbeat(s, r, HAS_CUSTOM_DATA);
         return;
     }
     converted = groups_new(s->gs->heap, s->gs->seed, &s->gs->config);
@@ -196,8 +205,7 @@ void migration_upgrade(struct step *s, struct group *g, struct step_request *r)
         ASSERT(!groups_replay(converted, fx->records.v[i].key, fx->records.v[i].value, SLICE_NULL));
     mg = group_find(converted, g->id)->modern;
     if (has_shared_partition(mg)) {
-        group_refuse(r, E_GROUP_ID_NOT_FOUND);
-        group_respond(s, r);
+        consumer_refuse_heartbeat(s, r, SHARES_A_PARTITION);
     } else {
         consumer_decide_heartbeat(s, NULL, mg, r);
     }

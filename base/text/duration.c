@@ -36,3 +36,20 @@ bool duration_parse(const char *text, int64_t *ms)
     *ms = (int64_t)(sign * sum);
     return true;
 }
+
+bool duration_parse_short(const char *text, int64_t *ms)
+{
+    static const struct {
+        const char *unit;
+        int64_t ms;
+    } units[] = {{"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", 86400000}};
+    char *unit;
+
+    if (*text < '0' || *text > '9')
+        return false;
+    const long long n = strtoll(text, &unit, 10);
+    for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++)
+        if (strcmp(unit, units[i].unit) == 0)
+            return !__builtin_mul_overflow(n, units[i].ms, ms);
+    return false;
+}

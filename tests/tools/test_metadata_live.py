@@ -1,5 +1,6 @@
 """`weir metadata` with a running node, and with its directory."""
 import json
+import os
 import re
 import struct
 from pathlib import Path
@@ -40,6 +41,18 @@ def test_a_running_cluster_shows_the_same_as_its_directory(node):
     assert metadata("shell", *live(node), "ls", "/image/topics/byName") == "a\nb\n"
     assert metadata("shell", *live(node), input="ls image/topics/byName\n") == "a\nb\n"
     assert "position" not in metadata("verify", *live(node))
+
+
+def test_a_broker_is_enough_to_find_the_controllers(node):
+    """WEIR_BOOTSTRAP_SERVERS counts as for any other command, but a path comes first."""
+    node.weir("topics --create --topic a")
+    env = {**os.environ, "WEIR_BOOTSTRAP_SERVERS": node.bootstrap}
+    assert metadata("blame", "a", env=env) == metadata("blame", "a", "-b", node.bootstrap) == metadata("blame", node.data, "a")
+    assert metadata("diff", 3, env=env) == metadata("diff", "-b", node.bootstrap, 3) == metadata("diff", node.data, 3)
+    assert metadata("shell", env=env, input="ls image/topics/byName\n") == "a\n"
+    other = Path(__file__).parent / "metadata/kafka"
+    assert metadata("at", other, env=env) == metadata("at", other)
+    assert 'no file or directory "typo"' in weir("metadata", "blame", "typo", "a", env=env, code=2).stderr
 
 
 def test_diff_compares_two_states_in_the_order_of_the_arguments(node):

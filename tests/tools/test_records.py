@@ -6,7 +6,7 @@ import pytest
 
 from harness import clients
 from harness.node import weir
-from harness.wait import LIMIT
+from harness.wait import LIMIT, until
 from tools.support import write_json
 
 pytestmark = [pytest.mark.basic, pytest.mark.asan]
@@ -42,6 +42,36 @@ def test_lines_become_records_and_keys_go_to_the_partitions_that_java_chooses(no
     assert node.weir(f"consume --topic p --partition {partitions['key0']} --offset 0 --max-messages 1").stdout == "vkey0\n"
     assert "--group can't be combined with --partition" in node.weir("consume --topic p --group g --partition 0", code=2).stderr
     assert "no key.separator" in node.weir("produce --topic p --property parse.key=true", input="bad\n", code=1).stderr
+
+
+def test_all_records_get_the_key_and_headers_of_the_flags(node):
+    node.weir("topics --create --topic t")
+    node.weir("produce t --key k --header a=1 --header b=x=y", input="one\ntwo\n")
+    printed = node.weir("consume t --to-end --property print.key=true --property print.headers=true").stdout
+    assert printed == "a:1,b:x=y\tk\tone\na:1,b:x=y\tk\ttwo\n"
+    assert "takes NAME=VALUE" in node.weir("produce t --header a", input="", code=2).stderr
+    assert "can't be combined" in node.weir("produce t --key k --property parse.key=true", input="", code=2).stderr
+
+
+def test_consume_stops_at_the_end(node):
+    """Partition 0 ends with a transaction's marker, partition 1 with an open transaction, and partition 2 is empty."""
+    def consume(flags=""):
+        return sorted(node.weir(f"consume t --to-end {flags}").stdout.split())
+
+    node.weir("topics --create --topic t --partitions 3")
+    assert consume() == []
+    producer = clients.producer(node, {"transactional.id": "x"})
+    producer.init_transactions(LIMIT)
+    producer.begin_transaction()
+    for value in "abc":
+        producer.produce("t", value, partition=0)
+    producer.commit_transaction(LIMIT)
+    producer.begin_transaction()
+    producer.produce("t", "open", partition=1)
+    assert producer.flush(LIMIT) == 0
+    assert consume() == consume("--since 1h") == ["a", "b", "c", "open"]
+    until("the commit is visible", lambda: consume("--isolation-level read_committed") == ["a", "b", "c"])
+    assert consume("--partition 0 --offset 2") == ["c"] and consume("--partition 0 --offset 99") == []
 
 
 def test_last_and_since_choose_records_by_their_time_across_partitions(node):

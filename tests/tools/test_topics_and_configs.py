@@ -43,6 +43,22 @@ def test_topic_settings_are_changed_listed_and_deleted(node):
     assert "nothing was changed" in node.weir("configs --alter --topic c --add-config retention.ms=soon", code=1).stderr
 
 
+def test_settings_take_durations_and_can_be_altered_with_their_topic(node):
+    def described():
+        [topic] = node.json("topics describe t")
+        return len(topic["partitions"]), topic["configs"]["retention.ms"]
+
+    node.weir("topics create t --config retention.ms=1d")
+    assert described() == (1, "86400000")
+    node.weir("configs --alter --topic t --add-config retention.ms=90s")
+    node.weir("topics alter t --config retention.ms=12h --dry-run")
+    assert "retention.ms" in node.weir("topics alter t --partitions 2 --config retention.ms=soon", code=1).stderr
+    node.weir("topics alter t --partitions 1 --config retention.ms=12h", code=1)
+    assert described() == (1, "90000")
+    node.weir("topics alter t --partitions 2 --config retention.ms=12h")
+    assert described() == (2, "43200000")
+
+
 def test_broker_settings_are_changed_and_listed(node):
     assert len(node.json("configs --describe --broker 1 --all")[0]["configs"]) > 100
     node.weir("configs --alter --broker 1 --add-config num.io.threads=4")

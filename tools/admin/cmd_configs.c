@@ -7,6 +7,7 @@
 #include "proto/schema/Metadata.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
+#include "tools/cli/settings.h"
 #include "tools/client/session.h"
 #include <stdlib.h>
 
@@ -480,6 +481,7 @@ void configs_parse_changes(struct tool *t, struct properties *added, struct prop
         tool_usage(t, "%.*s", (int)why.len, (char *)why.p);
     else if (file)
         (void)tool_read_properties(t, file, added);
+    tool_convert_durations(t, added);
     if (remove)
         properties_parse_names(&t->arena, remove, removed);
     if (added->n + removed->n == 0 && !t->ended)

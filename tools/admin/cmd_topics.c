@@ -5,7 +5,9 @@
 #include "proto/schema/DeleteTopics.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
+#include "tools/cli/settings.h"
 #include "tools/cli/short_form.h"
+#include "tools/client/settings.h"
 #include "tools/client/topic_check.h"
 #include <stdlib.h>
 
@@ -14,14 +16,14 @@ const struct flag flags_topics[] = {
     {"create", 0, FLAG_BOOL, NULL, NULL, NULL, "create a topic"},
     {"list", 0, FLAG_BOOL, NULL, NULL, NULL, "list the names of all topics"},
     {"describe", 0, FLAG_BOOL, NULL, NULL, NULL, "show partitions, replicas and settings"},
-    {"alter", 0, FLAG_BOOL, NULL, NULL, NULL, "add partitions"},
+    {"alter", 0, FLAG_BOOL, NULL, NULL, NULL, "add partitions, or change settings"},
     {"delete", 0, FLAG_BOOL, NULL, NULL, NULL, "delete topics with all their records"},
     {"topic", 0, FLAG_TEXT, "NAME", NULL, NULL, "the name of the topic; except with --create, it may be a regular expression"},
     {"topic-id", 0, FLAG_TEXT, "ID", NULL, NULL, "with --describe: the id of the topic"},
     {"partitions", 0, FLAG_NUMBER, "N", NULL, NULL, "the number of partitions; the default is num.partitions"},
     {"replication-factor", 0, FLAG_NUMBER, "N", NULL, NULL, "the number of replicas of each partition; the default is default.replication.factor"},
     {"replica-assignment", 0, FLAG_TEXT, "1:2,2:3", NULL, NULL, "the brokers of each partition, the preferred leader first"},
-    {"config", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "a setting of the new topic; may be repeated"},
+    {"config", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "a setting of the topic, such as retention.ms=7d; may be repeated"},
     {"delete-config", 0, FLAG_TEXT, "NAME", NULL, "Use `weir configs --alter --delete-config`, as in Kafka since 4.0", NULL},
     {"if-exists", 0, FLAG_BOOL, NULL, NULL, NULL, "succeed if the topic doesn't exist"},
     {"if-not-exists", 0, FLAG_BOOL, NULL, NULL, NULL, "succeed if the topic already exists"},
@@ -130,20 +132,30 @@ static void topics_list(struct tool *t)
 
 /* ---- --create ---- */
 
-static bool add_configs_from_flags(struct tool *t, struct CreateTopicsRequest_CreatableTopic *topic)
+static bool read_config_flags(struct tool *t, struct properties *out)
 {
     const struct flag_value *list = flag_list(&t->flags, "config");
 
-    PROTO_ARRAY_NEW(&t->arena, CreateTopicsRequest_CreatableTopicConfig, topic->configs, list->n);
-    for (int i = 0; i < list->n; i++) {
-        struct property p;
-
-        if (!property_split(&t->arena, list->list[i], &p)) {
+    *out = (struct properties){0};
+    for (int i = 0; i < list->n; i++)
+        if (!property_split(&t->arena, list->list[i], vector_add(&t->arena, out))) {
             tool_usage(t, "--config takes name=value, not \"%s\"", list->list[i]);
             return false;
         }
-        topic->configs.v[i].name = SLICE(p.name);
-        topic->configs.v[i].value = SLICE(p.value);
+    tool_convert_durations(t, out);
+    return true;
+}
+
+static bool add_configs_from_flags(struct tool *t, struct CreateTopicsRequest_CreatableTopic *topic)
+{
+    struct properties settings;
+
+    if (!read_config_flags(t, &settings))
+        return false;
+    PROTO_ARRAY_NEW(&t->arena, CreateTopicsRequest_CreatableTopicConfig, topic->configs, settings.n);
+    for (int i = 0; i < settings.n; i++) {
+        topic->configs.v[i].name = SLICE(settings.v[i].name);
+        topic->configs.v[i].value = SLICE(settings.v[i].value);
     }
     return true;
 }
@@ -276,19 +288,36 @@ static bool partitions_add(struct tool *t, const struct topics *topics)
     return !t->ended;
 }
 
+static bool settings_set(struct tool *t, const struct topics *topics, const struct properties *settings,
+                         bool validate_only)
+{
+    VECTOR(struct setting_change) changes = {0};
+
+    for (int i = 0; i < topics->n; i++)
+        for (int k = 0; k < settings->n; k++)
+            *vector_add(&t->arena, &changes) = (struct setting_change){
+                SETTING_TOPIC, topics->names[i], SLICE(settings->v[k].name), SLICE(settings->v[k].value)};
+    return changes.n == 0 || settings_change(t, changes.v, changes.n, validate_only);
+}
+
+/* Partitions can't be taken back. So they are added only if the settings are valid, and the settings change only if that has worked. */
 static void topics_alter(struct tool *t)
 {
-    bool dry = flag_given(&t->flags, "dry-run");
+    const bool dry = flag_given(&t->flags, "dry-run"), adds_partitions = flag_given(&t->flags, "partitions");
+    struct properties settings;
     struct topics topics;
 
-    if (!topics_find(t, &topics) || (topics.n && !partitions_add(t, &topics)))
+    if (!read_config_flags(t, &settings) || !topics_find(t, &topics) ||
+        !settings_set(t, &topics, &settings, true) ||
+        (topics.n && adds_partitions && !partitions_add(t, &topics)) ||
+        (!dry && !settings_set(t, &topics, &settings, false)))
         return;
     row_begin(&t->rows, NULL);
     row_int(&t->rows, "altered", dry ? 0 : topics.n);
     row_end(&t->rows);
     if (dry)
-        rows_printf(&t->rows, "%d topic%s can have that many partitions.\n", topics.n,
-                    topics.n == 1 ? "" : "s");
+        rows_printf(&t->rows, "%d topic%s can have %s.\n", topics.n, topics.n == 1 ? "" : "s",
+                    adds_partitions ? "that many partitions" : "these settings");
 }
 
 /* ---- --delete ---- */
@@ -336,7 +365,7 @@ static const struct {
     {"partitions", CREATE | ALTER},
     {"replication-factor", CREATE},
     {"replica-assignment", CREATE | ALTER},
-    {"config", CREATE},
+    {"config", CREATE | ALTER},
     {"if-not-exists", CREATE},
     {"if-exists", DESCRIBE | ALTER | DELETE},
     {"dry-run", CREATE | ALTER | DELETE},
@@ -370,8 +399,14 @@ static int action_from_flags(struct tool *t)
                        actions[__builtin_ctz((unsigned)action)]);
     if ((action & (CREATE | ALTER | DELETE)) && !flag_given(&t->flags, "topic"))
         tool_usage(t, "--topic NAME is missing");
-    if (action == ALTER && !flag_given(&t->flags, "partitions"))
-        tool_usage(t, "--alter needs the new number of partitions: --partitions N");
+    if (action == ALTER && t->as_script && flag_given(&t->flags, "config"))
+        tool_usage(t, "--config can't be combined with --alter, as in Kafka: use `weir topics alter`, or "
+                      "kafka-configs.sh");
+    if (action == ALTER && !flag_given(&t->flags, "partitions") &&
+        (!flag_given(&t->flags, "config") || flag_given(&t->flags, "replica-assignment")))
+        tool_usage(
+            t,
+            "--alter needs the new number of partitions, --partitions N, or a setting, --config NAME=VALUE");
     if (flag_given(&t->flags, "partitions") && flag_number(&t->flags, "partitions") < 1)
         tool_usage(t, "--partitions must be at least 1");
     if (flag_given(&t->flags, "replication-factor") &&

@@ -15,11 +15,8 @@ bool moment_parse_date(const char *text, int64_t *ms)
 
 bool moment_parse(const char *text, int64_t now_ms, int64_t *ms)
 {
-    static const struct {
-        const char *unit;
-        int64_t ms;
-    } units[] = {{"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", 86400000}};
     const char *digits = text + (*text == '-');
+    int64_t ago_ms;
     char *unit;
 
     if (*digits < '0' || *digits > '9')
@@ -29,10 +26,9 @@ bool moment_parse(const char *text, int64_t now_ms, int64_t *ms)
         *ms = n;
         return true;
     }
-    for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++)
-        if (strcmp(unit, units[i].unit) == 0 && n <= now_ms / units[i].ms) {
-            *ms = now_ms - n * units[i].ms;
-            return true;
-        }
+    if (duration_parse_short(digits, &ago_ms) && ago_ms <= now_ms) {
+        *ms = now_ms - ago_ms;
+        return true;
+    }
     return moment_parse_date(text, ms) && *ms >= 0;
 }

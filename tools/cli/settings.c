@@ -1,4 +1,5 @@
 #include "tools/cli/settings.h"
+#include "base/text/duration.h"
 #include "base/whole_file.h"
 #include "config/providers.h"
 #include <limits.h>
@@ -44,4 +45,17 @@ bool tool_expand_settings(struct tool *t, struct properties *settings)
     if (fault)
         tool_usage(t, "%s", fault);
     return !fault;
+}
+
+void tool_convert_durations(struct tool *t, struct properties *settings)
+{
+    int64_t ms;
+
+    for (int i = 0; i < settings->n && !t->as_script; i++) {
+        struct property *p = &settings->v[i];
+
+        if (strcmp(strrchr(p->name, '.') ?: "", ".ms") == 0 && p->value &&
+            duration_parse_short(p->value, &ms))
+            p->value = arena_printf(&t->arena, "%lld", (long long)ms);
+    }
 }

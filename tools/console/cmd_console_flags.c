@@ -6,6 +6,8 @@
 /* clang-format off */
 const struct flag flags_produce[] = {
     {"topic", 0, FLAG_TEXT, "NAME", NULL, NULL, "the topic to write to"},
+    {"key", 0, FLAG_TEXT, "KEY", NULL, NULL, "the key of all records"},
+    {"header", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "a header of all records; may be repeated"},
     {"bootstrap-server", 'b', FLAG_TEXT, "HOST:PORT,...", "localhost:9092", NULL, "the brokers to connect to first"},
     {"command-property", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "a setting of the producer"},
     {"producer-property", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "the older name of --command-property"},
@@ -44,6 +46,7 @@ const struct flag flags_consume[] = {
     {"bootstrap-server", 'b', FLAG_TEXT, "HOST:PORT,...", "localhost:9092", NULL, "the brokers to connect to first"},
     {"from-beginning", 0, FLAG_BOOL, NULL, NULL, NULL, "start at the first record, not only with new ones"},
     {"since", 0, FLAG_TEXT, "TIME", NULL, NULL, "start at the first record of this time or later: 15m ago (also s, h, d), or 2026-11-21T10:15, which is UTC unless +02:00 or the like follows"},
+    {"to-end", 0, FLAG_BOOL, NULL, NULL, NULL, "print the records that exist now, and stop; from the beginning, unless --since or --offset is given"},
     {"last", 0, FLAG_NUMBER, "N", NULL, NULL, "print the N newest records of all partitions together, the oldest first, and stop"},
     {"partition", 0, FLAG_NUMBER, "N", NULL, NULL, "read only this partition"},
     {"offset", 0, FLAG_TEXT, "OFFSET", NULL, NULL, "with --partition: the first offset to read: a number, earliest or latest"},

@@ -68,12 +68,17 @@ static void diff_within_one_log(struct tool *t, struct side *a, const struct sid
     side_close(a);
 }
 
-/* Lists the positional arguments in order. --bootstrap-controller replaces a path, so it is listed too, as NULL. */
+/* Lists the positional arguments in order. A --bootstrap flag replaces a path, so it is listed too, as NULL. So is
+ * WEIR_BOOTSTRAP_SERVERS, if the first argument is no path. */
 static int list_positional_arguments(const struct tool *t, const char **out)
 {
-    const char *live = flag_text(&t->flags, "bootstrap-controller");
+    const char *flag =
+        flag_given(&t->flags, "bootstrap-server") ? "bootstrap-server" : "bootstrap-controller";
+    const char *live = flag_text(&t->flags, flag);
     int n = 0, rest = 0;
 
+    if (!live && meta_index_after_path(t) == 0)
+        out[n++] = NULL;
     for (int i = 0; i < t->argc; i++) {
         const char *word = t->argv[i];
 
@@ -88,7 +93,7 @@ static int list_positional_arguments(const struct tool *t, const char **out)
 /* Parses one of these forms, where A and B are offsets or times: PATH A B; PATH A (B is the end); PATH PATH; PATH A PATH B. */
 static bool parse_sides(struct tool *t, struct side side[2])
 {
-    const char **word = arena_alloc(&t->arena, (size_t)(t->argc + 1) * sizeof(*word));
+    const char **word = arena_alloc(&t->arena, (size_t)(t->argc + 2) * sizeof(*word));
     int n = list_positional_arguments(t, word), paths = 0, points = 0;
 
     side[0].point = side[1].point = META_END;

@@ -5,9 +5,18 @@
 #include "tools/metadata/live.h"
 #include <inttypes.h>
 
+static bool is_path(const struct tool *t, const char *word)
+{
+    int64_t bytes_free, bytes;
+
+    return strchr(word, '/') || path_space(t->io, word, &bytes_free, &bytes) != E_NOENT;
+}
+
 int meta_index_after_path(const struct tool *t)
 {
-    return flag_text(&t->flags, "bootstrap-controller") ? 0 : 1;
+    if (flag_given(&t->flags, "bootstrap-controller") || flag_given(&t->flags, "bootstrap-server"))
+        return 0;
+    return !flag_text(&t->flags, "bootstrap-server") || (t->flags.n_rest > 0 && is_path(t, t->flags.rest[0]));
 }
 
 bool meta_open(struct tool *t, struct meta_location *out)
@@ -15,14 +24,19 @@ bool meta_open(struct tool *t, struct meta_location *out)
     bool live = meta_index_after_path(t) == 0;
 
     if (live && t->command && t->flags.n_rest == t->command->words) {
-        tool_usage(t, "\"%s\" is one argument too many: --bootstrap-controller replaces the path",
-                   t->flags.rest[t->flags.n_rest - 1]);
+        const bool has_controller = flag_given(&t->flags, "bootstrap-controller");
+
+        if (has_controller || flag_given(&t->flags, "bootstrap-server"))
+            tool_usage(t, "\"%s\" is one argument too many: --bootstrap-%s replaces the path",
+                       t->flags.rest[t->flags.n_rest - 1], has_controller ? "controller" : "server");
+        else
+            tool_usage(t, "there is no file or directory \"%s\"", t->flags.rest[0]);
         return false;
     }
     if (!live && t->flags.n_rest == 0) {
-        tool_usage(t,
-                   "the metadata to read is missing: give a directory (metadata.log.dir or "
-                   "__cluster_metadata-0), a .checkpoint or .log file, or --bootstrap-controller HOST:PORT");
+        tool_usage(t, "the metadata to read is missing: give a directory (metadata.log.dir or "
+                      "__cluster_metadata-0), a .checkpoint or .log file, --bootstrap-server HOST:PORT or "
+                      "--bootstrap-controller HOST:PORT");
         return false;
     }
     t->world->interruptible(t->world->arg);

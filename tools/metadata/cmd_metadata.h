@@ -9,14 +9,17 @@
 #define FLAGS_METADATA                                                                                         \
     {"bootstrap-controller", 0, FLAG_TEXT, "HOST:PORT,...", NULL, NULL,                                        \
      "in place of PATH: a running cluster, by its controllers' listeners"},                                    \
+    {"bootstrap-server", 'b', FLAG_TEXT, "HOST:PORT,...", NULL, NULL,                                          \
+     "in place of PATH: a broker, which names the controllers; WEIR_BOOTSTRAP_SERVERS sets the default"},      \
     {"command-config", 0, FLAG_TEXT, "FILE", NULL, NULL, "settings of the client, as properties"},             \
     FLAGS_TOOL
 /* clang-format on */
 
-/* Finds the metadata at the path in the first argument, or the cluster that --bootstrap-controller names. false after
+/* Finds the metadata at the path in the first argument, or the cluster that a --bootstrap flag names. false after
  * tool_fail() or tool_usage(). From then on Ctrl-C ends the process, because the work may take long. */
 bool meta_open(struct tool *t, struct meta_location *out);
-/* Returns the index of the first positional argument after the path: 1, or 0 if --bootstrap-controller replaces the path. */
+/* Returns the index of the first positional argument after the path: 1, or 0 if a cluster replaces the path.
+ * WEIR_BOOTSTRAP_SERVERS does that unless the first argument is a file, or has a slash. */
 int meta_index_after_path(const struct tool *t);
 /* Parses an offset or a time from the command line. Returns false if it has reported an error. */
 bool meta_point(struct tool *t, const char *text, struct meta_point *out);

@@ -21,9 +21,11 @@ bool metadata_shell_open(struct tool *t, struct metadata_shell *m)
 {
     const char *at = flag_text(&t->flags, "at"), *path = path_from_flags(t);
     struct meta_point point = META_END;
+    const bool has_controller = flag_given(&t->flags, "bootstrap-controller");
 
-    if (path && flag_text(&t->flags, "bootstrap-controller")) {
-        tool_usage(t, "--bootstrap-controller replaces the path: give only one of them");
+    if (path && (has_controller || flag_given(&t->flags, "bootstrap-server"))) {
+        tool_usage(t, "--bootstrap-%s replaces the path: give only one of them",
+                   has_controller ? "controller" : "server");
         return false;
     }
     m->words = path ? 0 : meta_index_after_path(t);
@@ -67,12 +69,26 @@ static const char *join_arguments(struct tool *t, int from)
     return line;
 }
 
+/* weir-console doesn't read WEIR_BOOTSTRAP_SERVERS for this command. */
+static void pass_on_default_broker(struct tool *t)
+{
+    char **argv = arena_alloc(&t->arena, (size_t)(t->argc + 1) * sizeof(*argv));
+
+    if (path_from_flags(t) || t->flags.n_rest > 0 || flag_given(&t->flags, "bootstrap-controller") ||
+        flag_given(&t->flags, "bootstrap-server") || !flag_text(&t->flags, "bootstrap-server"))
+        return;
+    t->argv = memcpy(argv, t->argv, (size_t)t->argc * sizeof(*argv));
+    t->argv[t->argc++] =
+        arena_printf(&t->arena, "--bootstrap-server=%s", flag_text(&t->flags, "bootstrap-server"));
+}
+
 void cmd_metadata_shell(struct tool *t)
 {
     const char *script = flag_text(&t->flags, "script");
     struct metadata_shell m;
 
     if (t->flags.n_rest == (path_from_flags(t) ? 0 : meta_index_after_path(t)) && !script) {
+        pass_on_default_broker(t);
         tool_exec(t, "weir-console", "metadata-shell");
         return;
     }

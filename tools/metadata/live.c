@@ -1,8 +1,10 @@
 #include "tools/metadata/live.h"
 #include "base/check.h"
+#include "proto/schema/DescribeQuorum.h"
 #include "proto/schema/Fetch.h"
 #include "proto/schema/FetchSnapshot.h"
 #include "quorum/metadata_messages.h"
+#include "tools/client/view_reader.h"
 #include <inttypes.h>
 
 /* ---- one request ---- */
@@ -186,16 +188,36 @@ bool meta_live_begin(struct meta_live *l, struct tool *t, const char *at, struct
     return p != NULL;
 }
 
+/* Brokers don't serve the metadata log, but they know the voters' addresses. */
+static bool move_to_controllers(struct tool *t)
+{
+    const char *why = "it lists none", *list = NULL;
+    const struct DescribeQuorumResponse *q = view_describe_quorum(t, &why);
+
+    for (int i = 0; q && i < q->nodes.n; i++) {
+        const struct DescribeQuorumResponse_Listener *l = q->nodes.v[i].listeners.v;
+
+        if (q->nodes.v[i].listeners.n == 0)
+            continue;
+        const bool is_ipv6 = l->host.len > 0 && memchr(l->host.p, ':', l->host.len);
+        list = arena_printf(&t->arena, "%s%s%s%.*s%s:%d", list ?: "", list ? "," : "", is_ipv6 ? "[" : "",
+                            (int)l->host.len, l->host.p, is_ipv6 ? "]" : "", l->port);
+    }
+    if (!list)
+        tool_fail(t,
+                  "the broker doesn't name the controllers: %s; give --bootstrap-controller HOST:PORT, or a "
+                  "node's metadata.log.dir",
+                  why);
+    return list && session_move(t, list, true);
+}
+
 bool meta_live_open(struct tool *t, struct meta_location *out)
 {
     struct meta_live *l = arena_alloc(&t->arena, sizeof(*l));
 
-    if (!tool_read_client_options(t, "bootstrap-controller"))
+    if (!session_begin(t) || (!flag_given(&t->flags, "bootstrap-controller") && !move_to_controllers(t)))
         return false;
-    if (!session_open(t))
-        tool_usage(t, "--bootstrap-controller takes host:port, or several separated by commas, not \"%s\"",
-                   t->options.bootstrap);
-    else if (!meta_live_begin(l, t, t->options.bootstrap, out))
+    if (!meta_live_begin(l, t, t->options.bootstrap, out))
         tool_fail(t, "%s", l->why);
     return !t->ended;
 }

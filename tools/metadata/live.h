@@ -34,7 +34,7 @@ struct meta_live {
     const char *why;
 };
 
-/* Starts a session with --bootstrap-controller, and calls meta_live_begin(). Returns false if it has reported an error.
+/* Starts a session with --bootstrap-controller, or with the controllers that --bootstrap-server names, and calls meta_live_begin(). Returns false if it has reported an error.
  * Memory: from t->arena. */
 bool meta_live_open(struct tool *t, struct meta_location *out);
 

@@ -84,21 +84,57 @@ static int64_t number_or(const struct console *c, const char *flag, int64_t othe
     return flag_given(&c->flags, flag) ? flag_number(&c->flags, flag) : otherwise;
 }
 
+/* ---- partitions that are read up to an end ---- */
+
+struct bounded {
+    struct feed *feed;
+    int64_t *ends; /* for each partition */
+    int part;      /* that of the previous message, where the search for the next one's begins */
+    int reading;   /* how many partitions haven't reached their ends */
+};
+
+/* Sets b->part. Returns false if the message belongs to no partition that is being read. */
+static bool find_part(struct bounded *b, const rd_kafka_message_t *m)
+{
+    const struct feed *f = b->feed;
+
+    for (int i = 0; i < f->n_parts; i++, b->part = (b->part + 1) % f->n_parts)
+        if (f->parts[b->part].topic == m->rkt && f->parts[b->part].partition == m->partition)
+            return f->parts[b->part].started;
+    return false;
+}
+
+/* True for a record before its partition's end. The last offset needn't have a record. Then a later record, or the end of the log, shows
+ * that the partition is complete. */
+static bool bounded_accept(struct console *c, struct bounded *b, const rd_kafka_message_t *m)
+{
+    const bool is_record = feed_is_record(c, m);
+
+    if (c->failed || !find_part(b, m))
+        return false;
+    if (!is_record || m->offset >= b->ends[b->part] - 1) {
+        feed_stop(&b->feed->parts[b->part]);
+        b->reading--;
+    }
+    return is_record && m->offset < b->ends[b->part];
+}
+
 /* ---- from a start on ---- */
 
-/* Prints records until --max-messages, --timeout-ms or Ctrl-C. Returns their number. */
-static int64_t consume_and_print(struct console *c, struct feed *f, const struct record_format *format)
+/* Prints records until --max-messages, --timeout-ms, Ctrl-C or, unless `bounded` is NULL, its ends. Returns their number. */
+static int64_t consume_and_print(struct console *c, struct feed *f, const struct record_format *format,
+                                 struct bounded *bounded)
 {
     int64_t max = number_or(c, "max-messages", INT64_MAX), timeout_ms = number_or(c, "timeout-ms", INT64_MAX);
     int64_t n = 0, last = console_now_us();
     rd_kafka_message_t *v[BATCH];
 
-    while (n < max && !console_is_interrupted() && !c->failed &&
+    while (n < max && (!bounded || bounded->reading > 0) && !console_is_interrupted() && !c->failed &&
            (console_now_us() - last) / 1000 < timeout_ms) {
         ssize_t got = feed_read(c, f, TURN_MS, v, (size_t)(max - n < BATCH ? max - n : BATCH));
 
         for (ssize_t i = 0; i < got; i++) {
-            if (feed_is_record(c, v[i])) {
+            if (bounded ? bounded_accept(c, bounded, v[i]) : feed_is_record(c, v[i])) {
                 record_print(c, format, v[i]);
                 n++;
                 last = console_now_us();
@@ -138,68 +174,55 @@ static bool range_find(struct console *c, const struct feed *f, int64_t since_ms
 }
 
 static int64_t print_since(struct console *c, struct feed *f, const struct record_format *format,
-                           const struct range *r)
+                           const struct range *r, int64_t offset)
 {
-    for (int i = 0; i < f->n_parts; i++)
-        if (!feed_start(c, f, &f->parts[i], r->begins[i]))
-            return 0;
-    return consume_and_print(c, f, format);
+    const bool stops = flag_given(&c->flags, "to-end");
+    struct bounded bounded = {.feed = f, .ends = r->ends};
+
+    for (int i = 0; i < f->n_parts && !c->failed; i++) {
+        const int64_t begin = offset > r->begins[i] ? offset : r->begins[i];
+
+        if (!stops || begin < r->ends[i])
+            bounded.reading += feed_start(c, f, &f->parts[i], begin);
+    }
+    return consume_and_print(c, f, format, stops ? &bounded : NULL);
 }
 
 /* ---- --last ---- */
 
 struct last {
     struct console *c;
-    struct feed *feed;
     const struct record_format *format;
     struct newest newest;
-    int part;    /* that of the previous message, where the search for the next one's begins */
-    int reading; /* the number of windows that aren't complete */
+    struct bounded windows;
 };
 
-/* Sets l->part. Returns false if the message belongs to no window that is being read. */
-static bool find_part(struct last *l, const rd_kafka_message_t *m)
-{
-    const struct feed *f = l->feed;
-
-    for (int i = 0; i < f->n_parts; i++, l->part = (l->part + 1) % f->n_parts)
-        if (f->parts[l->part].topic == m->rkt && f->parts[l->part].partition == m->partition)
-            return f->parts[l->part].started;
-    return false;
-}
-
-/* A window's last offset needn't have a record. Then a later record, or the end of the partition, shows that the window is complete. */
 static void add_to_window(struct last *l, const rd_kafka_message_t *m)
 {
     struct console *c = l->c;
-    bool is_record = feed_is_record(c, m);
 
-    if (c->failed || !find_part(l, m))
+    if (!bounded_accept(c, &l->windows, m))
         return;
-    const int64_t to = l->newest.parts.v[l->part].to;
-    if (is_record && m->offset < to) {
-        record_print(c, l->format, m);
-        newest_add(&l->newest, (struct newest_record){l->part, m->offset, rd_kafka_message_timestamp(m, NULL),
-                                                      bytes_slice(&c->out)});
-        c->out.len = 0;
-    }
-    if (!is_record || m->offset >= to - 1) {
-        feed_stop(&l->feed->parts[l->part]);
-        l->reading--;
-    }
+    record_print(c, l->format, m);
+    newest_add(&l->newest, (struct newest_record){l->windows.part, m->offset,
+                                                  rd_kafka_message_timestamp(m, NULL), bytes_slice(&c->out)});
+    c->out.len = 0;
 }
 
 static bool read_windows(struct last *l)
 {
     struct console *c = l->c;
+    struct bounded *w = &l->windows;
     int64_t timeout_ms = number_or(c, "timeout-ms", LAST_TIMEOUT_MS), heard = console_now_us();
     rd_kafka_message_t *v[BATCH];
 
-    for (int i = 0; i < l->feed->n_parts && !c->failed; i++)
-        if (l->newest.parts.v[i].from < l->newest.parts.v[i].to)
-            l->reading += feed_start(c, l->feed, &l->feed->parts[i], l->newest.parts.v[i].from);
-    while (l->reading > 0 && !c->failed && !console_is_interrupted()) {
-        ssize_t got = feed_read(c, l->feed, LAST_TURN_MS, v, BATCH);
+    for (int i = 0; i < w->feed->n_parts && !c->failed; i++) {
+        w->ends[i] = l->newest.parts.v[i].to;
+        if (l->newest.parts.v[i].from < w->ends[i])
+            w->reading += feed_start(c, w->feed, &w->feed->parts[i], l->newest.parts.v[i].from);
+    }
+    while (w->reading > 0 && !c->failed && !console_is_interrupted()) {
+        ssize_t got = feed_read(c, w->feed, LAST_TURN_MS, v, BATCH);
 
         for (ssize_t i = 0; i < got; i++) {
             add_to_window(l, v[i]);
@@ -212,13 +235,16 @@ static bool read_windows(struct last *l)
                          (long long)timeout_ms);
         rd_kafka_poll(c->rk, 0);
     }
-    return l->reading == 0 && !c->failed;
+    return w->reading == 0 && !c->failed;
 }
 
 static int64_t print_last(struct console *c, struct feed *f, const struct record_format *format,
                           const struct range *r)
 {
-    struct last l = {.c = c, .feed = f, .format = format};
+    struct last l = {
+        .c = c,
+        .format = format,
+        .windows = {.feed = f, .ends = arena_alloc(&c->arena, (size_t)f->n_parts * sizeof(int64_t))}};
     int64_t max = number_or(c, "max-messages", INT64_MAX), n = 0;
     bool ok = true;
 
@@ -239,20 +265,25 @@ static int64_t print_last(struct console *c, struct feed *f, const struct record
 
 /* ---- flags ---- */
 
-/* Returns "last" or "since" if that flag was given, and otherwise NULL. */
+/* Returns "last", "since" or "to-end" if that flag was given, and otherwise NULL. */
 static const char *search_flag(const struct console *c)
 {
-    return flag_given(&c->flags, "last") ? "last" : flag_given(&c->flags, "since") ? "since" : NULL;
+    return flag_given(&c->flags, "last")     ? "last"
+           : flag_given(&c->flags, "since")  ? "since"
+           : flag_given(&c->flags, "to-end") ? "to-end"
+                                             : NULL;
 }
 
-/* Checks --last and --since, once the group is known. Without --since, *since_ms is RD_KAFKA_OFFSET_BEGINNING. */
+/* Checks --last, --since and --to-end, once the group is known. Without --since, *since_ms is RD_KAFKA_OFFSET_BEGINNING. */
 static bool search_prepare(struct console *c, int64_t *since_ms)
 {
     const char *flag = search_flag(c), *since = flag_text(&c->flags, "since");
+    const bool stops = flag_given(&c->flags, "last") || flag_given(&c->flags, "to-end");
     int64_t last = number_or(c, "last", 1);
 
     *since_ms = RD_KAFKA_OFFSET_BEGINNING;
-    if (flag_given(&c->flags, "from-beginning") || flag_given(&c->flags, "offset"))
+    if (strcmp(flag, "to-end") != 0 &&
+        (flag_given(&c->flags, "from-beginning") || flag_given(&c->flags, "offset")))
         console_usage(c, "--%s can't be combined with --from-beginning or --offset", flag);
     else if (c->group)
         console_usage(c,
@@ -260,6 +291,8 @@ static bool search_prepare(struct console *c, int64_t *since_ms)
                       "committed offsets; "
                       "`weir consumer-groups --reset-offsets` moves them",
                       flag);
+    else if (strcmp(flag_text(&c->flags, "offset") ?: "", "latest") == 0)
+        console_usage(c, "--to-end would print nothing with --offset latest");
     else if (last < 1 || last > LAST_MAX)
         console_usage(c, "--last must be from 1 to %d; --since TIME prints more", LAST_MAX);
     else if (since && !moment_parse(since, console_wall_ms(), since_ms))
@@ -271,8 +304,8 @@ static bool search_prepare(struct console *c, int64_t *since_ms)
     c->topic_must_exist = true;
     /* Retention may delete the first record at any time. A fetch that waits for new records would delay the next round of --last. */
     return console_conf_set(c, "auto.offset.reset", "earliest") &&
-           (!flag_given(&c->flags, "last") || (console_conf_set(c, "enable.partition.eof", "true") &&
-                                               console_conf_set(c, "fetch.max.wait.ms", "5")));
+           (!stops || (console_conf_set(c, "enable.partition.eof", "true") &&
+                       console_conf_set(c, "fetch.max.wait.ms", "5")));
 }
 
 static bool offset_parse(struct console *c, int64_t *out)
@@ -346,10 +379,10 @@ int console_consume(struct console *c)
     if (flag_given(&c->flags, "decode") || (isatty(STDOUT_FILENO) && !flag_given(&c->flags, "raw")))
         console_start_decoding(c);
     if (!search_flag(c))
-        n = feed_open(c, &f, topic, include, partition, offset) ? consume_and_print(c, &f, &format) : 0;
+        n = feed_open(c, &f, topic, include, partition, offset) ? consume_and_print(c, &f, &format, NULL) : 0;
     else if (feed_select(c, &f, topic, include, partition) && range_find(c, &f, since_ms, &range))
         n = flag_given(&c->flags, "last") ? print_last(c, &f, &format, &range)
-                                          : print_since(c, &f, &format, &range);
+                                          : print_since(c, &f, &format, &range, offset);
     feed_close(c, &f);
     if (rows_are_text(&c->rows) && !c->failed && !c->pipe_closed)
         fprintf(stderr, "Processed a total of %lld messages\n", (long long)n);

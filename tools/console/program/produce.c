@@ -19,6 +19,8 @@ struct produce {
     struct console *c;
     struct encoder keys, values;
     struct line_rules rules;
+    const char *key;           /* of all records; NULL: as each line says */
+    struct properties headers; /* of all records, before those of each line */
     rd_kafka_topic_t *topic;
     int64_t sent, failed;
     int64_t line;
@@ -41,8 +43,11 @@ static void on_delivery_report(rd_kafka_t *rk, const rd_kafka_message_t *m, void
 
 static rd_kafka_headers_t *build_headers(const struct produce *p, const struct line_parts *parts)
 {
-    rd_kafka_headers_t *headers = parts->n_headers ? rd_kafka_headers_new((size_t)parts->n_headers) : NULL;
+    const int n = p->headers.n + parts->n_headers;
+    rd_kafka_headers_t *headers = n ? rd_kafka_headers_new((size_t)n) : NULL;
 
+    for (int i = 0; i < p->headers.n; i++)
+        rd_kafka_header_add(headers, p->headers.v[i].name, -1, p->headers.v[i].value, -1);
     for (int i = 0; i < parts->n_headers; i++)
         if (!schema_header_is_stale(parts->headers[i].key, !p->keys.schema, !p->values.schema))
             rd_kafka_header_add(headers, (const char *)parts->headers[i].key.p,
@@ -159,6 +164,8 @@ static void produce_lines_from_stdin(struct produce *p)
             console_fail(p->c, "line %lld: %s: \"%.*s\"", (long long)p->line, why, (int)len, line);
             break;
         }
+        if (p->key)
+            parts.key = SLICE(p->key);
         if (!encode(p, &p->keys, &arena, &parts.key) || !encode(p, &p->values, &arena, &parts.value) ||
             !record_send(p, &parts))
             break;
@@ -206,6 +213,19 @@ static bool rules_read(struct console *c, struct line_rules *rules)
     return !why;
 }
 
+static bool read_key_and_headers(struct produce *p)
+{
+    struct console *c = p->c;
+    const struct flag_value *headers = flag_list(&c->flags, "header");
+
+    if ((p->key = flag_text(&c->flags, "key")) && p->rules.parse_key)
+        console_usage(c, "--key can't be combined with parse.key=true, which takes a key from each line");
+    for (int i = 0; i < headers->n && !c->failed; i++)
+        if (!property_split(&c->arena, headers->list[i], vector_add(&c->arena, &p->headers)))
+            console_usage(c, "--header takes NAME=VALUE, not \"%s\"", headers->list[i]);
+    return !c->failed;
+}
+
 static int flush_and_report(struct produce *p, const char *name)
 {
     struct console *c = p->c;
@@ -232,7 +252,7 @@ int console_produce(struct console *c)
         console_usage(c, "--topic NAME is missing");
         return c->exit;
     }
-    if (!rules_read(c, &p.rules) || !configure_producer(c))
+    if (!rules_read(c, &p.rules) || !read_key_and_headers(&p) || !configure_producer(c))
         return c->exit;
     if (c->transactional) {
         console_usage(c, "produce doesn't support transactions: leave out transactional.id");

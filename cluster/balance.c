@@ -9,9 +9,12 @@ enum {
     CHOICES_PER_COPY = 16,       /* how far a round looks ahead in the plan for brokers that aren't busy */
 };
 
-static const struct tolerance AT_REST = {
-    .percent = 10, .bytes = 256 << 20, .chance = {[BYTES] = 2, [REPLICAS] = 1}};
-static const struct tolerance UNDER_WAY = {.percent = 5, .bytes = 128 << 20, .chance = {[BYTES] = 0.1}};
+static const struct tolerance AT_REST = {.percent = 10,
+                                         .bytes = 256 << 20,
+                                         .bytes_per_s = 2 * NEGLIGIBLE_BYTES_PER_S,
+                                         .chance = {[BYTES] = 2, [REPLICAS] = 1}};
+static const struct tolerance UNDER_WAY = {
+    .percent = 5, .bytes = 128 << 20, .bytes_per_s = NEGLIGIBLE_BYTES_PER_S, .chance = {[BYTES] = 0.1}};
 
 const char *balance_reason_text(enum balance_reason reason)
 {
@@ -22,6 +25,8 @@ const char *balance_reason_text(enum balance_reason reason)
         [BALANCE_FULL_DISK] = "its disk is almost full",
         [BALANCE_SHARE] = "a broker has less than its share",
         [BALANCE_LEADERS] = "another broker should lead it",
+        [BALANCE_SPREAD] = "a broker has less than its share of this topic",
+        [BALANCE_TRAFFIC] = "a broker has less than its share of the traffic",
     };
 
     return (unsigned)reason < BALANCE_REASONS ? TEXTS[reason] : "the reason is unknown";
@@ -115,19 +120,16 @@ static int name_order(const void *a, const void *b)
     return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
 }
 
-static void restrict_topic(struct planned_topic *t, enum freedom most)
+static void restrict_topics(struct draft *d, struct view_names names, enum freedom most)
 {
-    for (struct planned *p = t->parts; p < t->parts + t->n_parts; p++)
-        if (p->freedom > most)
+    for (struct planned *p = d->parts; p < d->parts + d->n_parts && names.n > 0; p++)
+        if (p->freedom > most &&
+            bsearch(&p->seen->topic, names.v, (size_t)names.n, sizeof(*names.v), name_order))
             p->freedom = most;
 }
 
-static void restrict_partitions(struct draft *d, struct view_names pinned)
+static void restrict_damaged_partitions(struct draft *d)
 {
-    for (int i = 0; i < d->topics.n && pinned.n > 0; i++)
-        if (bsearch(&d->topics.v[i]->parts->seen->topic, pinned.v, (size_t)pinned.n, sizeof(*pinned.v),
-                    name_order))
-            restrict_topic(d->topics.v[i], FOR_EMPTYING);
     for (struct planned *p = d->parts; p < d->parts + d->n_parts; p++)
         for (int i = 0; i < p->n; i++) {
             const struct candidate *c = p->v[i].on;
@@ -167,20 +169,54 @@ static const char *find_unknown_rack(const struct draft *d, struct slice rack)
                         (int)rack.len, rack.p);
 }
 
+/* Spreading a topic is no reason to begin: the topics of an even cluster stay as they are. */
+static void even_out_replicas(struct draft *d, bool is_under_way)
+{
+    const int before = d->moves.n;
+
+    if (is_under_way || traffic_is_uneven(d, &AT_REST) || share_is_uneven(d, &AT_REST)) {
+        spread_topics(d, &UNDER_WAY);
+        (void)traffic_move_replicas(d, &UNDER_WAY);
+        (void)share_even_out(d, &UNDER_WAY);
+    }
+    if (d->moves.n == before && !d->obstacle)
+        d->obstacle = find_cluttered_disk(d);
+}
+
+/* Leaders wait for the copies that would upset them again. At rest, busy partitions keep their leaders: an earlier round may have chosen
+ * these for their traffic. */
+static void even_out_leaders(struct draft *d, struct slice rack, bool is_under_way)
+{
+    for (struct candidate *c = d->candidates; c < d->candidates + d->n_candidates; c++)
+        c->is_preferred = rack.len > 0 && slice_eq(c->broker->rack, rack);
+    for (struct planned *p = d->parts; p < d->parts + d->n_parts; p++)
+        if (p->topic->is_copied)
+            p->freedom = FOR_NO_GOAL;
+    const struct tolerance *tolerance = is_under_way || leaders_are_uneven(d, &AT_REST) ? &UNDER_WAY : NULL;
+
+    (void)leaders_even_out(d, tolerance, d->moves.n == 0);
+    if (tolerance && d->moves.n == 0 && d->view->moving == 0 && traffic_move_leaders(d, tolerance))
+        (void)leaders_even_out(d, tolerance, true);
+}
+
 /* Returns the pause. */
 static const char *pursue_goals(struct draft *d, const struct balance_input *in)
 {
     struct candidate *unregistered = &d->candidates[d->n_candidates];
 
-    for (struct candidate *c = d->candidates; c <= unregistered; c++)
+    for (struct candidate *c = d->candidates; c <= unregistered; c++) {
         c->is_gone = c == unregistered || (!c->is_up && ids_has(in->gone, c->broker->id));
+        c->is_held = ids_has(in->held_brokers, c->broker->id);
+    }
     const char *outage = find_outage(d, in), *pause = outage ? outage : find_recovery(d);
     /* Replicas still move off dead leaving brokers and off full disks, because that may end the outage. */
     for (struct candidate *c = d->candidates; c <= unregistered && outage; c++) {
         c->keeps_replicas = c->broker->fenced ? !c->leaves : c->broker->full_dirs.n == 0;
         c->is_usable &= !ids_has(in->unsettled, c->broker->id);
     }
-    restrict_partitions(d, in->pinned);
+    restrict_topics(d, in->pinned, FOR_EMPTYING);
+    restrict_topics(d, in->held_topics, FOR_MENDING);
+    restrict_damaged_partitions(d);
     mend_empty_brokers(d);
     if (!pause)
         mend_racks(d);
@@ -189,17 +225,36 @@ static const char *pursue_goals(struct draft *d, const struct balance_input *in)
         d->obstacle = NULL; /* the brokers that return may remove it */
     if (pause)
         return pause;
-    if (!share_even_out(d, in->is_under_way ? &UNDER_WAY : &AT_REST, &UNDER_WAY) && !d->obstacle)
-        d->obstacle = find_cluttered_disk(d);
-    /* Leaders wait for the copies that would upset them again. */
-    for (int i = 0; i < d->topics.n; i++)
-        if (d->topics.v[i]->is_copied)
-            restrict_topic(d->topics.v[i], FOR_NO_GOAL);
-    leaders_even_out(d, in->leader_rack, d->moves.n == 0);
+    for (struct candidate *c = d->candidates; c < unregistered; c++)
+        c->is_usable &= !c->is_held;
+    even_out_replicas(d, in->is_under_way);
+    even_out_leaders(d, in->leader_rack, in->is_under_way);
     /* Only at rest, so that it doesn't hide what holds up a move. */
     if (!d->obstacle && d->moves.n == 0 && d->view->moving == 0)
         d->obstacle = find_unknown_rack(d, in->leader_rack);
     return NULL;
+}
+
+/* If a dead broker can't be replaced as a whole, the cluster stays short of replicas until the operator comes, maybe for days. The other
+ * disks then need more room than for one day: a full one would take a second replica from many partitions. So the plan is drafted again,
+ * with a lower limit for that broker's replicas. */
+static struct draft draft_whole_plan(struct arena *a, const struct balance_input *in, const char **pause)
+{
+    struct draft first = draft_begin(a, in->view, in->leaving, NEGLIGIBLE_BYTES);
+    bool lacks_room = false;
+
+    *pause = pursue_goals(&first, in);
+    for (int i = 0; i <= first.n_candidates; i++)
+        lacks_room |= first.candidates[i].is_irreplaceable;
+    if (!lacks_room)
+        return first;
+    struct draft second = draft_begin(a, in->view, in->leaving, NEGLIGIBLE_BYTES);
+
+    for (int i = 0; i <= first.n_candidates; i++)
+        second.candidates[i].is_irreplaceable = first.candidates[i].is_irreplaceable;
+    second.obstacle = first.obstacle;
+    *pause = pursue_goals(&second, in);
+    return second;
 }
 
 /* ---- its first steps ---- */
@@ -211,8 +266,18 @@ static struct balance_step begin_move(struct draft *d, struct planned_move *move
 
     for (int i = 0; i < p->n; i++)
         replicas[i] = i == move->at ? move->to->broker->id : p->v[i].broker;
+    /* An urgent move may need a broker that is held, but another replica can lead. */
+    for (int i = 1; i < p->n && move->at == 0 && move->to->is_held && replicas[0] == move->to->broker->id;
+         i++)
+        if (p->v[i].in_sync && draft_candidate(d, p->v[i].broker)->is_usable &&
+            !draft_candidate(d, p->v[i].broker)->is_held) {
+            replicas[0] = replicas[i];
+            replicas[i] = move->to->broker->id;
+        }
     move->to->copies++;
     move->sender->copies++;
+    planned_count_on(move->part, move->from, -1);
+    planned_count_on(move->part, move->to, 1);
     return (struct balance_step){
         p, replicas, p->v[move->at].broker, move->to->broker->id, move->part->size, move->reason};
 }
@@ -222,7 +287,8 @@ static int count_copies(const struct planned_move *move)
     return move->sender->copies + move->to->copies;
 }
 
-/* Of the first moves for this reason, begins those whose senders and receivers are the least busy. */
+/* Of the first moves for this reason, begins those whose senders and receivers are the least busy. The draft's other moves may never
+ * happen, so the slack is checked again, with the loads that these steps really lead to. */
 static void add_copies(struct draft *d, struct balance_round *round, enum balance_reason reason,
                        int copies_max)
 {
@@ -239,15 +305,21 @@ static void add_copies(struct draft *d, struct balance_round *round, enum balanc
                 best = i;
                 fewest = count_copies(&first.v[i]);
             }
-        *vector_add(d->a, &round->steps) = begin_move(d, &first.v[best]);
+        struct planned_move *m = &first.v[best];
+
+        if (draft_spares_other_goals(d, &UNDER_WAY, m->part, m->from, m->to, reason))
+            *vector_add(d->a, &round->steps) = begin_move(d, m);
         vector_remove(&first, best, 1);
     }
 }
 
 struct balance_round balance_next(struct arena *a, const struct balance_input *in)
 {
-    struct draft d = draft_begin(a, in->view, in->leaving, NEGLIGIBLE_BYTES);
-    struct balance_round round = {.pause = pursue_goals(&d, in)};
+    static const enum balance_reason BY_URGENCY[] = {BALANCE_LEAVING,   BALANCE_GONE,   BALANCE_RACKS,
+                                                     BALANCE_FULL_DISK, BALANCE_SPREAD, BALANCE_TRAFFIC,
+                                                     BALANCE_SHARE};
+    struct balance_round round = {0};
+    struct draft d = draft_whole_plan(a, in, &round.pause);
 
     round.obstacle = d.obstacle;
     round.steps_left = d.moves.n;
@@ -255,8 +327,10 @@ struct balance_round balance_next(struct arena *a, const struct balance_input *i
         round.bytes_left += d.moves.v[i].part->size;
         round.replacements += d.moves.v[i].is_ready && d.moves.v[i].reason <= BALANCE_GONE;
     }
-    for (enum balance_reason reason = 0; reason < BALANCE_LEADERS; reason++)
-        add_copies(&d, &round, reason, in->copies_max);
+    for (struct candidate *c = d.candidates; c <= d.candidates + d.n_candidates; c++)
+        memcpy(c->load, c->first_load, sizeof(c->load));
+    for (size_t i = 0; i < sizeof(BY_URGENCY) / sizeof(*BY_URGENCY); i++)
+        add_copies(&d, &round, BY_URGENCY[i], in->copies_max);
     for (const struct planned *p = d.parts; p < d.parts + d.n_parts; p++) {
         if (!p->is_changed || p->topic->is_copied || p->v[0].seen == p->seen->v)
             continue;

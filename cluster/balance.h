@@ -6,11 +6,12 @@
  *         2. a step replaces at most one replica, and may reorder them. So a partition keeps its number of replicas
  *         3. no step leaves a partition with fewer racks, or with fewer replicas that are in sync and undamaged
  *         4. a partition doesn't change while it has no leader, is being moved, or is being repaired
- *         5. a broker that is down keeps its replicas and its place in their order, until it is gone or is to leave */
+ *         5. a broker that is down keeps its replicas and its place in their order, until it is gone or is to leave
+ *         6. no step takes a disk to the warning of `weir status`, counting a day's growth, unless the operator empties a broker */
 #pragma once
 #include "cluster/view.h"
 
-/* The most urgent first. The metadata and NodeStatus have these numbers. */
+/* The metadata has these numbers. */
 enum balance_reason {
     BALANCE_LEAVING,   /* its broker is to leave */
     BALANCE_GONE,      /* its broker has been down for long */
@@ -18,15 +19,25 @@ enum balance_reason {
     BALANCE_FULL_DISK, /* its disk is nearly full */
     BALANCE_SHARE,     /* a broker has less than its share, as a new one has */
     BALANCE_LEADERS,   /* the topic's leaders are uneven, or outside the preferred rack */
+    BALANCE_SPREAD,    /* a broker has less than its share of the topic */
+    BALANCE_TRAFFIC,   /* a broker has less than its share of the traffic */
     BALANCE_REASONS
 };
 const char *balance_reason_text(enum balance_reason reason); /* a clause for the operator */
+/* True if the step only evens out the brokers, and so can wait. */
+static inline bool balance_only_evens_out(enum balance_reason reason)
+{
+    return reason >= BALANCE_SHARE;
+}
 
 struct balance_input {
     const struct view *view; /* with all partitions, their sizes, and the brokers' statuses */
     struct ids leaving, gone;
     struct ids unsettled;     /* brokers that have only just started, or are stopping */
     struct view_names pinned; /* sorted topics, whose replicas move only off brokers that leave or are gone */
+    /* What an operator has placed recently (metadata/holds.h). Evening out leaves these sorted topics alone, and gives these brokers nothing. */
+    struct view_names held_topics;
+    struct ids held_brokers;
     struct slice leader_rack; /* empty: none is preferred */
     int copies_max;           /* how many more steps may copy a replica now */
     bool is_under_way;        /* earlier rounds have begun to even out, and haven't come to rest */

@@ -61,7 +61,9 @@ const char *balancer_status_summary(struct arena *a, const struct BalancerStatus
         return "the active controller has reported no plan yet";
     text = add_clause(a, text, "paused", s->pause);
     text = add_clause(a, text, "blocked", s->obstacle);
-    return *text ? text : s->moves.n > 0 ? "its last moves are under way" : "nothing has to move";
+    if (!*text)
+        text = s->moves.n > 0 ? "its last moves are under way" : "nothing has to move";
+    return add_clause(a, text, "held after an operator's reassignment", s->holds);
 }
 
 bool view_balances_itself(const struct view *v)
@@ -72,6 +74,12 @@ bool view_balances_itself(const struct view *v)
 struct ids view_leaving_brokers(const struct view *v)
 {
     return v->balancer ? (struct ids){v->balancer->leaving.v, v->balancer->leaving.n} : (struct ids){0};
+}
+
+struct ids view_held_brokers(const struct view *v)
+{
+    return v->balancer ? (struct ids){v->balancer->held_brokers.v, v->balancer->held_brokers.n}
+                       : (struct ids){0};
 }
 
 int view_count_operator_moves(const struct view *v)

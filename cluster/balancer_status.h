@@ -16,6 +16,7 @@ const char *balancer_status_summary(struct arena *a, const struct BalancerStatus
 /* These also take a view without a balancer. */
 bool view_balances_itself(const struct view *v);
 struct ids view_leaving_brokers(const struct view *v);
+struct ids view_held_brokers(const struct view *v);  /* metadata/holds.h */
 int view_count_operator_moves(const struct view *v); /* the reassignments that aren't the balancer's */
 /* Changes the view as if the balancer's moves hadn't begun, for a plan that takes their place. */
 void view_undo_balancer_moves(struct view *v);

@@ -5,6 +5,8 @@
 enum { PASSES_MAX = 32 }; /* a pass may make room for another; a few are the rule */
 
 static const struct ids NO_BROKERS;
+/* The operator has asked, so no cluster has too few bytes. */
+static const struct tolerance TOLERANCE = {.percent = 5, .bytes_per_s = NEGLIGIBLE_BYTES_PER_S};
 
 static void assignment_add(struct arena *a, struct assignments *to, const struct planned *p,
                            int32_t *replicas, int n)
@@ -45,19 +47,20 @@ static struct plan plan_from_draft(const struct draft *d)
 
 static void even_out_leaders(struct draft *d)
 {
-    for (int i = 0; i < PASSES_MAX && leaders_even_out(d, SLICE(""), true); i++)
+    for (int i = 0; i < PASSES_MAX && leaders_even_out(d, &TOLERANCE, true); i++)
         ;
+    (void)traffic_move_leaders(d, &TOLERANCE);
 }
 
 struct plan plan_balance(struct arena *a, const struct view *v)
 {
-    const struct tolerance tolerance = {.percent =
-                                            5}; /* the operator has asked, so no cluster is too small */
     struct draft d = draft_begin(a, v, NO_BROKERS, 0);
 
     mend_racks(&d);
     mend_full_disks(&d, false);
-    for (int i = 0; i < PASSES_MAX && share_even_out(&d, &tolerance, &tolerance); i++)
+    spread_topics(&d, &TOLERANCE);
+    for (int i = 0;
+         i < PASSES_MAX && (traffic_move_replicas(&d, &TOLERANCE) || share_even_out(&d, &TOLERANCE)); i++)
         ;
     even_out_leaders(&d);
     return plan_from_draft(&d);
@@ -102,6 +105,53 @@ struct plan plan_drain(struct arena *a, const struct view *v, struct ids brokers
     for (int i = 0; i < d.n_parts && !d.obstacle; i++)
         drain_partition(&d, d.by_size[i], brokers);
     return d.obstacle ? (struct plan){.why = d.obstacle} : plan_from_draft(&d);
+}
+
+/* ---- leaders off a broker ---- */
+
+static bool is_better_leader(const struct candidate *x, const struct candidate *y)
+{
+    return x->is_held != y->is_held ? y->is_held : x->leaders < y->leaders;
+}
+
+/* The best replica that is in sync. -1: there is none. */
+static int choose_successor(const struct planned *p, const struct candidate *demoted)
+{
+    int best = -1;
+
+    for (int at = 0; at < p->n; at++) {
+        const struct candidate *c = p->v[at].on;
+
+        if (c != demoted && c->is_up && p->v[at].seen->in_sync &&
+            (best < 0 || is_better_leader(c, p->v[best].on)))
+            best = at;
+    }
+    return best;
+}
+
+struct plan plan_demotion(struct arena *a, const struct view *v, int32_t broker, struct ids held)
+{
+    struct draft d = draft_begin(a, v, NO_BROKERS, 0);
+    const struct candidate *demoted = draft_candidate(&d, broker);
+
+    for (int i = 0; i < held.n; i++)
+        draft_candidate(&d, held.v[i])->is_held = true;
+    for (struct planned *p = d.parts; p < d.parts + d.n_parts; p++) {
+        if (p->is_moving || p->n == 0 || (p->v[0].on != demoted && p->seen->leader != broker))
+            continue;
+        const int successor = choose_successor(p, demoted);
+        if (successor < 0)
+            continue;
+        planned_put_first(p, successor);
+        for (int at = 1; at + 1 < p->n; at++)
+            if (p->v[at].on == demoted) {
+                const struct planned_replica last = p->v[p->n - 1];
+
+                p->v[p->n - 1] = p->v[at];
+                p->v[at] = last;
+            }
+    }
+    return plan_from_draft(&d);
 }
 
 /* ---- another number of replicas ---- */

@@ -17,11 +17,15 @@ struct plan {
     const char *why; /* NULL, or why there is no plan */
 };
 
-/* Gives all brokers an equal share of bytes, replicas and leaders, and copies as few bytes as possible. Partitions that are
+/* Gives all brokers an equal share of traffic, bytes, replicas and leaders, and copies as few bytes as possible. Partitions that are
  * being moved already don't change. */
 struct plan plan_balance(struct arena *a, const struct view *v);
 /* Moves every replica off these brokers. Fails if there are too few other brokers, or if their disks are too small. */
 struct plan plan_drain(struct arena *a, const struct view *v, struct ids brokers);
+/* Copies nothing. Where the broker leads or is the preferred leader, it becomes the last replica, and another one that is in sync becomes
+ * the first. Partitions that have no such replica, or are being moved, don't change. The `held` brokers, which an operator has relieved
+ * before, lead only where no other can. */
+struct plan plan_demotion(struct arena *a, const struct view *v, int32_t broker, struct ids held);
 /* Gives every partition of these topics this number of replicas; n_topics = 0: of all topics. Fails like plan_drain(). */
 struct plan plan_replicas(struct arena *a, const struct view *v, int replicas, const char *const *topics,
                           int n_topics);

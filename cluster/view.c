@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+enum { MEMBERS_MAX = 64 }; /* replicas of a partition, or voters, whose racks are looked at */
+
 static int broker_order(const void *a, const void *b)
 {
     int32_t x = ((const struct view_broker *)a)->id, y = ((const struct view_broker *)b)->id;
@@ -103,6 +105,72 @@ int view_count_in_sync(const struct view_partition *p)
     return n;
 }
 
+/* ---- racks ---- */
+
+static struct slice rack_of(const struct view *v, int32_t broker)
+{
+    const struct view_broker *b = view_broker(v, broker);
+
+    return b && b->rack.len > 0 ? b->rack : SLICE_NULL;
+}
+
+int view_count_racks(const struct view *v)
+{
+    int n = 0;
+
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++) {
+        const struct view_broker *first = v->brokers;
+
+        while (first < b && !slice_eq(first->rack, b->rack))
+            first++;
+        n += first == b && b->rack.len > 0;
+    }
+    return n;
+}
+
+static struct slice find_vital_rack(const struct slice *racks, int n, int needed)
+{
+    for (int i = 0; i < n && n > needed; i++) {
+        int others = 0;
+
+        for (int k = 0; k < n; k++)
+            others += !racks[k].p || !slice_eq(racks[k], racks[i]);
+        if (others < needed)
+            return racks[i];
+    }
+    return SLICE_NULL;
+}
+
+struct slice view_partition_vital_rack(const struct view *v, const struct view_partition *p)
+{
+    struct slice racks[MEMBERS_MAX];
+    int n = 0;
+
+    for (int i = 0; i < p->n && n < MEMBERS_MAX; i++)
+        if (!p->v[i].adding)
+            racks[n++] = rack_of(v, p->v[i].broker);
+    return find_vital_rack(racks, n, view_needed_replicas(p));
+}
+
+struct slice view_quorum_vital_rack(const struct view *v)
+{
+    struct slice racks[MEMBERS_MAX];
+    int n = 0;
+
+    for (; n < v->n_voters && n < MEMBERS_MAX; n++)
+        racks[n] = rack_of(v, v->voters[n].id);
+    return find_vital_rack(racks, n, n / 2 + 1);
+}
+
+/* ---- responses ---- */
+
+static void add_traffic(struct view_partition *p, struct view_traffic t)
+{
+    if (t.measured > p->traffic.measured ||
+        (t.measured == p->traffic.measured && t.bytes_per_s > p->traffic.bytes_per_s))
+        p->traffic = t;
+}
+
 static void add_sizes(struct view *v, int32_t broker,
                       const struct DescribeLogDirsResponse_DescribeLogDirsResult *d)
 {
@@ -110,7 +178,7 @@ static void add_sizes(struct view *v, int32_t broker,
         for (int k = 0; k < d->topics.v[i].partitions.n; k++) {
             const struct DescribeLogDirsResponse_DescribeLogDirsPartition *from =
                 &d->topics.v[i].partitions.v[k];
-            const struct view_partition *p = view_partition(v, d->topics.v[i].name, from->partition_index);
+            struct view_partition *p = view_partition(v, d->topics.v[i].name, from->partition_index);
             struct view_replica *r = p ? (struct view_replica *)view_replica(p, broker) : NULL;
 
             v->unlisted_replicas += !p;
@@ -119,6 +187,7 @@ static void add_sizes(struct view *v, int32_t broker,
             } else if (r) {
                 r->dir = d->log_dir;
                 r->size = from->partition_size;
+                add_traffic(p, (struct view_traffic){from->bytes_per_second, from->growth, from->measured});
             }
         }
 }

@@ -76,6 +76,13 @@ struct view_replica {
     const char *holds; /* its log in words, if its partition has no leader. NULL: unknown */
 };
 
+/* As struct traffic in broker/data/replica/traffic_meter.h, from the replica that has measured for the longest time. */
+enum { VIEW_WHOLE_WINDOW = 1000 };
+struct view_traffic {
+    int64_t bytes_per_s, growth;
+    int32_t measured;
+};
+
 struct view_partition {
     struct slice topic;
     int32_t id;
@@ -84,6 +91,7 @@ struct view_partition {
     int n;
     int min_isr;    /* min.insync.replicas; 0: not read */
     bool is_tiered; /* only the balancer reads this */
+    struct view_traffic traffic;
 };
 
 /* Records that no replica has. */
@@ -157,8 +165,17 @@ const struct view_replica *view_replica(const struct view_partition *p, int32_t 
 bool view_replica_is_offline(const struct view *v, const struct view_partition *p, int32_t broker);
 /* Its replicas, without those that a move is adding. */
 int view_count_settled(const struct view_partition *p);
-int view_count_in_sync(const struct view_partition *p); /* the size of its ISR */
-/* Adds a broker's directories and the sizes of its replicas. The view points into `out` afterwards. NULL: the broker is silent. */
+int view_count_in_sync(const struct view_partition *p);                /* the size of its ISR */
+static inline int view_needed_replicas(const struct view_partition *p) /* for a write with acks=all */
+{
+    return p->min_isr > 1 ? p->min_isr : 1;
+}
+/* A rack that has so many of the partition's replicas that fewer than min.insync.replicas would be left without it. Null: there is none,
+ * or the partition doesn't survive the loss of a single broker either. */
+struct slice view_partition_vital_rack(const struct view *v, const struct view_partition *p);
+struct slice view_quorum_vital_rack(const struct view *v); /* likewise, for a majority of the voters */
+int view_count_racks(const struct view *v);
+/* Adds a broker's directories, and the sizes and the traffic of its replicas. The view points into `out` afterwards. NULL: the broker is silent. */
 void view_add_dirs(struct arena *a, struct view *v, struct view_broker *b,
                    const struct DescribeLogDirsResponse *out);
 /* Adds what a node has reported about itself. The view points into `status` afterwards. */

@@ -1,6 +1,7 @@
 #include "metadata/balancing.h"
 #include "base/text/text.h"
 #include "metadata/election/witnesses.h"
+#include "metadata/holds.h"
 #include <stdio.h>
 
 #define VERSION_WORD "v1"
@@ -143,5 +144,6 @@ bool broker_is_leaving(const struct image *image, int32_t id)
 bool setting_is_balancer_state(struct slice name)
 {
     return slice_is(name, SETTING_BALANCER_MOVES) || slice_is(name, SETTING_BALANCER_LEAVING) ||
-           slice_is(name, SETTING_BALANCER_INITIAL_MODE) || slice_is(name, SETTING_CLUSTER_GROWING);
+           slice_is(name, SETTING_BALANCER_INITIAL_MODE) || slice_is(name, SETTING_CLUSTER_GROWING) ||
+           slice_is(name, SETTING_BALANCER_HOLDS);
 }

@@ -42,7 +42,7 @@ bool own_move_find(const struct image *image, const struct record_partition *p);
 
 struct ids leaving_brokers_decode(struct slice text, int32_t to[LEAVING_BROKERS_MAX]);
 bool broker_is_leaving(const struct image *image, int32_t id);
-/* True for the four settings above. They record the state of this one cluster, and mean nothing in another. */
+/* True for the four settings above, and for balancer.holds. They record the state of this one cluster, and mean nothing in another. */
 bool setting_is_balancer_state(struct slice name);
 
 /* ---- the decision (decide/balancing.c) ---- */
@@ -70,6 +70,6 @@ struct balancing_done {
 /* Writes the list, unless the tip has the same. */
 void own_moves_emit(const struct image *tip, struct own_moves moves, struct ctl_out *o);
 
-/* Takes the steps that are still safe, and removes the entries that no longer count. A partition gets its preferred leader when it is
+/* Takes the steps that are still safe, and removes the entries and holds that no longer count. A partition gets its preferred leader when it is
  * reordered, and when its move has finished. in: struct balancing; out: struct balancing_done, zeroed. */
 void decide_balancing(const struct image *tip, const void *in, void *out, struct ctl_out *o);

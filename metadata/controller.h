@@ -60,6 +60,7 @@ struct ctl_rules {
     int kraft_version;        /* the current one of the quorum */
     int32_t mutation_burst_s; /* controller.quota.window.num times controller.quota.window.size.seconds */
     size_t memory_max;        /* for the metadata on one node: reserve_memory() in decide.h; 0: no limit */
+    int64_t hold_ms;          /* balancer.hold.ms as of now; 0 if the cluster doesn't use the balancer */
     const struct broker_health *health; /* as of now; they may change between the steps of a decision */
     const struct reported_logs *logs;   /* likewise */
     /* Checks that the resource type has this setting and that the value is valid (null: unset). After an error such as E_INVALID_CONFIG

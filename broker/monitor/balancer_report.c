@@ -2,6 +2,7 @@
 #include "broker/control/balancer/state.h"
 #include "broker/control/controller/control.h"
 #include "metadata/balancing.h"
+#include "metadata/holds.h"
 #include "proto/schema/BalancerStatus.h"
 
 static const char *const mode_names[] = {
@@ -56,8 +57,13 @@ struct slice balancer_report(const struct node *node, struct arena *a)
                                  .bytes_left = s.bytes_left,
                                  .bytes_per_second = config_int(config, C_balancer_bytes_per_second),
                                  .pause = SLICE(s.pause ?: ""),
-                                 .obstacle = SLICE(s.obstacle ?: "")};
+                                 .obstacle = SLICE(s.obstacle ?: ""),
+                                 .holds = SLICE(s.holds ?: "")};
 
+    const struct ids held = holds_list_brokers(a, holds_decode(a, holds_text(image)));
+
+    out.held_brokers.v = (int32_t *)held.v;
+    out.held_brokers.n = held.n;
     add_moves(a, &out, &s, io_wall_ms(node->io));
     bytes_init(&encoded, node->heap);
     if (!proto_encode(&BalancerStatus_type, 0, &out, &encoded, NULL))

@@ -4,6 +4,7 @@
 #include "base/trace.h"
 #include "config/rows.h"
 #include "metadata/balancing.h"
+#include "metadata/holds.h"
 #include <stdio.h>
 
 /* An idle loop is woken for new images at most this often. That is safe because a request is posted after any image that it needs. Only
@@ -139,10 +140,11 @@ static void slot_adopt(struct msg *msg)
 
 /* ---- settings ---- */
 
-/* The balancer's list changes with each move, and new settings make a broker reconfigure all its partitions. */
+/* The balancer's lists change with each move, and new settings make a broker reconfigure all its partitions. */
 static bool is_broker_setting(const struct image_config *c)
 {
-    return c->type == CONFIG_BROKER && !slice_is(c->name, SETTING_BALANCER_MOVES);
+    return c->type == CONFIG_BROKER && !slice_is(c->name, SETTING_BALANCER_MOVES) &&
+           !slice_is(c->name, SETTING_BALANCER_HOLDS);
 }
 
 static void note_broker_config_change(void *arg, const struct image_config *before,

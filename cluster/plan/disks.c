@@ -60,6 +60,7 @@ static void merge_disks(struct draft *d, struct candidate *c)
         struct disk *same = find_earlier_disk(d, c, i);
         if (same) {
             same->logs += c->disk_of_dir[i]->logs;
+            same->growth += c->disk_of_dir[i]->growth;
             c->disk_of_dir[i] = same;
         }
         if (!c->broker->dirs[i].cordoned)
@@ -74,7 +75,7 @@ static void count_move_in_progress(struct draft *d, const struct planned *p)
         struct disk *disk = disk_of_replica(c, r);
 
         if (r->adding)
-            disks_reserve(c, p->size - draft_limit_size(d, r->size));
+            (void)disks_reserve(c, p, p->size - draft_limit_size(d, r->size), FILL_ON_REQUEST);
         if (r->removing && disk)
             disk->outgoing += draft_limit_size(d, r->size);
     }
@@ -88,8 +89,10 @@ void disks_find(struct draft *d)
         for (int i = 0; i < p->n; i++) {
             struct disk *disk = disk_of_replica(p->v[i].on, p->v[i].seen);
 
-            if (disk)
-                disk->logs += draft_limit_size(d, p->v[i].seen->size);
+            if (!disk)
+                continue;
+            disk->logs += draft_limit_size(d, p->v[i].seen->size);
+            disk->growth += p->v[i].seen->adding ? 0 : p->growth; /* disks_reserve() adds that */
         }
     for (int i = 0; i < d->n_candidates; i++)
         merge_disks(d, &d->candidates[i]);
@@ -103,18 +106,21 @@ static bool is_writable(const struct candidate *c)
     return c->broker->full_dirs.n == 0 && c->broker->hanging_dirs.n == 0;
 }
 
-int64_t disks_room(const struct candidate *c, enum fill_limit limit)
+/* With so many more bytes, which grow by so much in a day. */
+static bool is_within(const struct disk *disk, int64_t bytes, int64_t growth, enum fill_limit limit)
 {
-    int64_t least = is_writable(c) ? INT64_MAX : -1;
+    const int64_t used = disk->used + bytes;
 
-    for (int i = 0; i < c->open_disks.n; i++) {
-        const struct disk *disk = c->open_disks.v[i];
-        const int64_t room = disk->total * limit / 100 - disk->used - disk->incoming;
+    return used <= disk->total * limit / 100 &&
+           (limit > FILL_TO_ALARM || used + disk->growth + growth <= disk->total * FILL_TO_ALARM / 100);
+}
 
-        if (room < least)
-            least = room;
-    }
-    return least;
+bool disks_have_room(const struct candidate *c, const struct planned *p, enum fill_limit limit)
+{
+    for (int i = 0; i < c->open_disks.n; i++)
+        if (!is_within(c->open_disks.v[i], c->open_disks.v[i]->incoming + p->size, p->growth, limit))
+            return false;
+    return is_writable(c);
 }
 
 bool disks_fit_in_place(const struct candidate *c, const struct disk *source, int64_t bytes)
@@ -130,18 +136,18 @@ static double fullness_with(const struct disk *disk, int64_t more)
     return (double)(disk->used + more) / (double)disk->total;
 }
 
-bool disks_stay_below(const struct candidate *c, const struct disk *source, int64_t bytes)
+bool disks_stay_below(const struct candidate *c, const struct disk *source, const struct planned *p)
 {
-    if (!source || bytes > disks_room(c, FILL_TO_EMPTY))
+    if (!source || !disks_have_room(c, p, FILL_TO_ALARM))
         return false;
     const double limit = fullness_with(source, source->total / NOISE_FRACTION - source->outgoing);
     for (int i = 0; i < c->open_disks.n; i++)
-        if (fullness_with(c->open_disks.v[i], c->open_disks.v[i]->incoming + bytes) > limit)
+        if (fullness_with(c->open_disks.v[i], c->open_disks.v[i]->incoming + p->size) > limit)
             return false;
     return true;
 }
 
-bool disks_reserve(struct candidate *c, int64_t bytes)
+bool disks_reserve(struct candidate *c, const struct planned *p, int64_t bytes, enum fill_limit limit)
 {
     bool surely_fits = true;
 
@@ -149,8 +155,9 @@ bool disks_reserve(struct candidate *c, int64_t bytes)
     for (int i = 0; i < c->open_disks.n; i++) {
         struct disk *disk = c->open_disks.v[i];
 
+        surely_fits &= is_within(disk, c->incoming, p->growth, limit);
         disk->incoming += bytes / c->open_disks.n;
-        surely_fits &= disk->used + c->incoming <= disk->total * FILL_TO_EMPTY / 100;
+        disk->growth += p->growth / c->open_disks.n;
     }
     return surely_fits;
 }

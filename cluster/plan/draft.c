@@ -1,7 +1,10 @@
 /* Builds a draft from a view, and keeps its sums right while replicas move. */
 #include "cluster/plan/draft.h"
+#include <stdlib.h>
+#include <sys/param.h>
 
 enum { NEGLIGIBLE_FRACTION = 64 /* of the mean size of a replica */, SIZE_CLASSES = 65 };
+enum { MOVE_COST_BYTES = 1 << 20 }; /* the move of an empty replica isn't free either */
 
 static const struct view_broker UNREGISTERED = {.id = -1, .fenced = true};
 
@@ -51,14 +54,38 @@ static void add_candidates(struct draft *d, struct ids leaving)
         (struct candidate){.broker = &UNREGISTERED, .index = d->n_candidates, .rack = -1};
 }
 
+static struct planned_topic *add_topic(struct draft *d)
+{
+    return *vector_add(d->a, &d->topics) = arena_alloc(d->a, sizeof(struct planned_topic));
+}
+
+static void group_by_topic(struct draft *d)
+{
+    struct planned_topic *singles = NULL;
+
+    for (struct planned *p = d->parts, *end = p + d->n_parts; p < end; p++) {
+        if (p > d->parts && slice_eq(p[-1].seen->topic, p->seen->topic))
+            p->topic = p[-1].topic;
+        else if (p + 1 < end && slice_eq(p[1].seen->topic, p->seen->topic))
+            p->topic = add_topic(d);
+        else
+            p->topic = singles = singles ? singles : add_topic(d);
+        *vector_add(d->a, &p->topic->parts) = p;
+        p->topic->n_replicas += p->n;
+    }
+}
+
 static void add_partition(struct draft *d, const struct view_partition *seen,
                           struct planned_replica *replicas)
 {
     struct planned *p = &d->parts[d->n_parts++];
     bool is_in_sync = true, is_in_repair = false;
 
-    *p =
-        (struct planned){.seen = seen, .v = replicas, .size = draft_limit_size(d, view_partition_size(seen))};
+    *p = (struct planned){.seen = seen,
+                          .v = replicas,
+                          .size = draft_limit_size(d, view_partition_size(seen)),
+                          .traffic = draft_limit_size(d, seen->traffic.bytes_per_s),
+                          .growth = MAX(MIN(seen->traffic.growth, d->size_max), -d->size_max)};
     for (const struct view_replica *r = seen->v; r < seen->v + seen->n; r++) {
         struct candidate *c = draft_candidate(d, r->broker);
 
@@ -75,15 +102,6 @@ static void add_partition(struct draft *d, const struct view_partition *seen,
     }
     if (p->n > 0 && seen->leader >= 0 && !p->is_moving && !is_in_repair)
         p->freedom = is_in_sync ? FOR_ALL_GOALS : FOR_MENDING;
-    if (p > d->parts && slice_eq(p[-1].seen->topic, seen->topic)) {
-        p->topic = p[-1].topic;
-    } else {
-        p->topic = arena_alloc(d->a, sizeof(*p->topic));
-        p->topic->parts = p;
-        *vector_add(d->a, &d->topics) = p->topic;
-    }
-    p->topic->n_parts++;
-    p->topic->n_replicas += p->n;
 }
 
 /* A copy of a tiered partition leaves out what the bucket has. If no other replica keeps the former size, its new broker would still seem
@@ -100,6 +118,8 @@ static void weigh_partitions(struct draft *d, int64_t negligible_bytes)
     for (const struct planned *p = d->parts; p < d->parts + d->n_parts; p++) {
         sum[BYTES] += p->n * lasting_size(p);
         sum[REPLICAS] += p->n;
+        sum[RECEIVED] += p->n * p->traffic;
+        sum[TRAFFIC] += p->n * p->traffic + planned_sent(p);
     }
     for (int m = 0; m < MEASURES; m++)
         d->mean[m] = d->n_usable > 0 && sum[m] > d->n_usable ? sum[m] / d->n_usable : 1;
@@ -146,7 +166,10 @@ struct draft draft_begin(struct arena *a, const struct view *v, struct ids leavi
         add_partition(&d, &v->partitions[i], replicas);
         replicas += v->partitions[i].n;
     }
+    group_by_topic(&d);
     weigh_partitions(&d, negligible_bytes);
+    for (struct candidate *c = d.candidates; c <= d.candidates + d.n_candidates; c++)
+        memcpy(c->first_load, c->load, sizeof(c->load));
     sort_by_size(&d);
     disks_find(&d);
     return d;
@@ -157,9 +180,9 @@ const int *draft_topic_counts(const struct draft *d, struct planned_topic *t)
     if (t->replicas_on)
         return t->replicas_on;
     t->replicas_on = arena_alloc(d->a, ((size_t)d->n_candidates + 1) * sizeof(*t->replicas_on));
-    for (const struct planned *p = t->parts; p < t->parts + t->n_parts; p++)
-        for (int i = 0; i < p->n; i++)
-            t->replicas_on[p->v[i].on->index]++;
+    for (int k = 0; k < t->parts.n; k++)
+        for (int i = 0; i < t->parts.v[k]->n; i++)
+            t->replicas_on[t->parts.v[k]->v[i].on->index]++;
     return t->replicas_on;
 }
 
@@ -172,13 +195,21 @@ int32_t *draft_replica_ids(const struct draft *d, const struct planned *p)
     return ids;
 }
 
+void planned_count_on(const struct planned *p, struct candidate *c, int sign)
+{
+    c->load[BYTES] += sign * p->weight;
+    c->load[REPLICAS] += sign;
+    c->load[RECEIVED] += sign * p->traffic;
+    c->load[TRAFFIC] += sign * p->traffic;
+}
+
 void planned_count(struct planned *p, int sign)
 {
     for (int i = 0; i < p->n; i++) {
         struct candidate *c = p->v[i].on;
 
-        c->load[BYTES] += sign * p->weight;
-        c->load[REPLICAS] += sign;
+        planned_count_on(p, c, sign);
+        c->load[TRAFFIC] += i == 0 ? sign * planned_sent(p) : 0;
         c->leaders += i == 0 ? sign : 0;
         if (p->topic->replicas_on)
             p->topic->replicas_on[c->index] += sign;
@@ -201,17 +232,110 @@ bool planned_adds_rack(const struct planned *p, int at, const struct candidate *
     return c->rack >= 0;
 }
 
+int64_t planned_sent(const struct planned *p)
+{
+    return p->n * p->traffic;
+}
+
+double planned_heat(const struct planned *p)
+{
+    return ((double)p->traffic + 1) / (double)(p->size + MOVE_COST_BYTES);
+}
+
+bool planned_may_lead(const struct planned *p, int at)
+{
+    const struct candidate *c = p->v[at].on;
+
+    return c->is_usable && c->broker->full_dirs.n == 0 && c->is_preferred >= p->v[0].on->is_preferred;
+}
+
+void planned_put_first(struct planned *p, int at)
+{
+    const struct planned_replica first = p->v[0];
+
+    planned_count(p, -1);
+    p->v[0] = p->v[at];
+    p->v[at] = first;
+    planned_count(p, 1);
+    p->is_changed = true;
+}
+
+bool draft_sends_much(const struct draft *d, const struct planned *p, int fraction)
+{
+    return d->mean[TRAFFIC] > NEGLIGIBLE_BYTES_PER_S && planned_sent(p) >= d->mean[TRAFFIC] / fraction;
+}
+
+bool draft_may_even_out(const struct planned *p, int at, struct candidate *c)
+{
+    if (planned_is_on(p, c) || (!planned_adds_rack(p, at, c) && planned_adds_rack(p, at, p->v[at].on)))
+        return false;
+    if (disks_have_room(c, p, p->weight ? FILL_TO_SHARE : FILL_TO_MEND))
+        return true;
+    const struct disk *source = disk_of_replica(p->v[at].on, p->v[at].seen);
+    if (disks_fit_in_place(c, source, p->size) || disks_stay_below(c, source, p))
+        return true;
+    c->lacks_room = true;
+    return false;
+}
+
+int64_t draft_tolerated_gap(const struct draft *d, const struct tolerance *t, enum measure k)
+{
+    const int64_t gap = (int64_t)((double)d->mean[k] * t->percent / 100);
+
+    return k == BYTES ? MAX(gap, t->bytes) : k == REPLICAS ? MAX(gap, 1) : MAX(2 * gap, t->bytes_per_s);
+}
+
+static int64_t excess(int64_t gap, int64_t tolerated)
+{
+    return MAX(llabs(gap) - tolerated, 0);
+}
+
+bool draft_has_slack(const struct draft *d, const struct tolerance *t, const struct candidate *from,
+                     const struct candidate *to, enum measure k, int64_t amount)
+{
+    const int64_t giver = from->load[k], taker = to->load[k];
+
+    if (amount == 0 || amount <= giver - taker)
+        return true;
+    const int64_t tolerated = draft_tolerated_gap(d, t, k);
+    __int128 rise = excess(giver - taker - 2 * amount, tolerated) - excess(giver - taker, tolerated);
+
+    for (const struct candidate *c = d->candidates; c < d->candidates + d->n_candidates; c++) {
+        if (c == from || c == to || !c->is_usable)
+            continue;
+        rise += excess(giver - amount - c->load[k], tolerated) - excess(giver - c->load[k], tolerated);
+        rise += excess(taker + amount - c->load[k], tolerated) - excess(taker - c->load[k], tolerated);
+    }
+    return rise <= 0;
+}
+
+/* A copy just for the sake of its topic may widen a gap in bytes by little. Otherwise a cluster that is even would copy much. */
+bool draft_spares_other_goals(const struct draft *d, const struct tolerance *t, const struct planned *p,
+                              const struct candidate *from, const struct candidate *to,
+                              enum balance_reason reason)
+{
+    const struct tolerance of_bytes = {.percent = 1, .bytes = t->bytes};
+
+    if (reason == BALANCE_SPREAD && (!draft_has_slack(d, t, from, to, REPLICAS, 1) ||
+                                     !draft_has_slack(d, &of_bytes, from, to, BYTES, p->weight)))
+        return false;
+    return (reason != BALANCE_SPREAD && reason != BALANCE_SHARE) ||
+           draft_has_slack(d, t, from, to, RECEIVED, p->traffic);
+}
+
 void draft_move(struct draft *d, struct planned *p, int at, struct candidate *to, enum balance_reason reason)
 {
     const struct planned_replica from = p->v[at];
     struct disk *source = disk_of_replica(from.on, from.seen);
     const bool fits_in_place = disks_fit_in_place(to, source, p->size);
-    const bool surely_fits = disks_reserve(to, p->size) || fits_in_place;
+    const bool surely_fits =
+        disks_reserve(to, p, p->size, reason == BALANCE_LEAVING ? FILL_ON_REQUEST : FILL_TO_ALARM) ||
+        fits_in_place;
     const bool follows_others =
-        p->is_changed || (reason == BALANCE_SHARE && (from.on->has_taken || to->has_given));
+        p->is_changed || (balance_only_evens_out(reason) && (from.on->has_taken || to->has_given));
 
-    *vector_add(d->a, &d->moves) = (struct planned_move){p,      draft_candidate(d, p->seen->leader), to, at,
-                                                         reason, surely_fits && !follows_others};
+    *vector_add(d->a, &d->moves) = (struct planned_move){
+        p, draft_candidate(d, p->seen->leader), from.on, to, at, reason, surely_fits && !follows_others};
     if (source)
         source->outgoing += draft_limit_size(d, from.seen->size);
     planned_count(p, -1);

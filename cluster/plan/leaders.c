@@ -7,9 +7,8 @@
 enum { CHAINS_MAX = 4 }; /* for each topic and call, because each takes a search */
 
 struct leader {
-    bool is_preferred; /* it is in the preferred rack */
-    int in_topic;      /* how many partitions it leads of the topic at hand */
-    int own;           /* count_led(), when the search for a chain began */
+    int in_topic; /* how many partitions it leads of the topic at hand */
+    int own;      /* count_led(), when the search for a chain began */
     /* The best chain that ends here: how many its first broker leads, and its last link. */
     int origin;
     struct planned *link;
@@ -18,6 +17,7 @@ struct leader {
 
 struct election {
     struct draft *d;
+    const struct tolerance *tolerance;
     struct leader *leaders; /* one for each candidate */
     struct planned_topic **topics;
     int n_topics;
@@ -39,28 +39,24 @@ static int count_led(const struct election *e, const struct candidate *c)
 
 static void count_topic(struct election *e, const struct planned_topic *t, int sign)
 {
-    for (const struct planned *p = t->parts; p < t->parts + t->n_parts; p++)
-        if (p->n > 0)
-            leader_at(e, p, 0)->in_topic += sign;
-}
-
-static void put_first(struct planned *p, int at)
-{
-    const struct planned_replica first = p->v[0];
-
-    p->v[0] = p->v[at];
-    p->v[at] = first;
-    first.on->leaders--;
-    p->v[0].on->leaders++;
-    p->is_changed = true;
+    for (int i = 0; i < t->parts.n; i++)
+        if (t->parts.v[i]->n > 0)
+            leader_at(e, t->parts.v[i], 0)->in_topic += sign;
 }
 
 static bool may_lead(const struct election *e, const struct planned *p, int at)
 {
-    const struct leader *from = leader_at(e, p, 0), *to = leader_at(e, p, at);
+    return planned_may_lead(p, at) &&
+           (!e->in_total || leader_at(e, p, 0)->in_topic > leader_at(e, p, at)->in_topic);
+}
 
-    return p->v[at].on->is_usable && p->v[at].on->broker->full_dirs.n == 0 &&
-           to->is_preferred >= from->is_preferred && (!e->in_total || from->in_topic > to->in_topic);
+/* The two fractions are far apart, so that no change of a partition's traffic frees at rest what was refused under way. */
+static bool keeps_traffic_even(const struct election *e, const struct planned *p, int at)
+{
+    if (!e->tolerance)
+        return !draft_sends_much(e->d, p, IDLE_FRACTION);
+    return !draft_sends_much(e->d, p, BUSY_FRACTION) ||
+           draft_has_slack(e->d, e->tolerance, p->v[0].on, p->v[at].on, TRAFFIC, planned_sent(p));
 }
 
 static bool visit_followers(struct election *e, visit_fn *visit)
@@ -71,9 +67,9 @@ static bool visit_followers(struct election *e, visit_fn *visit)
         const struct planned_topic *t = e->topics[i];
 
         count_topic(e, t, 1);
-        for (struct planned *p = t->parts; p < t->parts + t->n_parts; p++)
-            for (int at = 1; at < p->n && p->freedom == FOR_ALL_GOALS; at++)
-                has_changed |= may_lead(e, p, at) && visit(e, p, at);
+        for (struct planned **p = t->parts.v; p < t->parts.v + t->parts.n; p++)
+            for (int at = 1; at < (*p)->n && (*p)->freedom == FOR_ALL_GOALS; at++)
+                has_changed |= may_lead(e, *p, at) && visit(e, *p, at);
         count_topic(e, t, -1);
     }
     return has_changed;
@@ -83,11 +79,12 @@ static bool hand_over(struct election *e, struct planned *p, int at)
 {
     struct leader *from = leader_at(e, p, 0), *to = leader_at(e, p, at);
 
-    if (to->is_preferred == from->is_preferred && count_led(e, p->v[0].on) < count_led(e, p->v[at].on) + 2)
+    if (p->v[at].on->is_preferred == p->v[0].on->is_preferred &&
+        (count_led(e, p->v[0].on) < count_led(e, p->v[at].on) + 2 || !keeps_traffic_even(e, p, at)))
         return false;
     from->in_topic--;
     to->in_topic++;
-    put_first(p, at);
+    planned_put_first(p, at);
     return true;
 }
 
@@ -95,7 +92,8 @@ static bool extend_chain(struct election *e, struct planned *p, int at)
 {
     struct leader *from = leader_at(e, p, 0), *to = leader_at(e, p, at);
 
-    if (from->origin <= to->origin)
+    /* The slack for traffic holds for one step, and not for several at once. */
+    if (from->origin <= to->origin || draft_sends_much(e->d, p, e->tolerance ? BUSY_FRACTION : IDLE_FRACTION))
         return false;
     to->origin = from->origin;
     to->link = p;
@@ -125,7 +123,7 @@ static bool hand_over_along_chain(struct election *e)
             if (l->origin < l->own + 2)
                 continue;
             for (; l->link; l = leader_at(e, l->link, l->link_at))
-                put_first(l->link, l->link_at);
+                planned_put_first(l->link, l->link_at);
             return true;
         }
     return false;
@@ -137,23 +135,34 @@ static bool even_out(struct election *e)
 
     while (visit_followers(e, hand_over))
         has_changed = true;
-    if (!e->in_total && e->topics[0]->n_parts == 1)
-        return has_changed;
     for (int i = 0; i < CHAINS_MAX && hand_over_along_chain(e); i++)
         has_changed = true;
     return has_changed;
 }
 
-bool leaders_even_out(struct draft *d, struct slice rack, bool in_total)
+bool leaders_are_uneven(const struct draft *d, const struct tolerance *tolerance)
+{
+    const int64_t tolerated = traffic_is_known(d) ? draft_tolerated_gap(d, tolerance, TRAFFIC) : INT64_MAX;
+
+    for (const struct planned *p = d->parts; p < d->parts + d->n_parts; p++)
+        for (int at = 1; at < p->n && p->freedom == FOR_ALL_GOALS; at++) {
+            const struct candidate *from = p->v[0].on, *to = p->v[at].on;
+
+            if (planned_may_lead(p, at) &&
+                (from->leaders > 2 * to->leaders + 2 || from->load[TRAFFIC] - to->load[TRAFFIC] > tolerated))
+                return true;
+        }
+    return false;
+}
+
+bool leaders_even_out(struct draft *d, const struct tolerance *tolerance, bool in_total)
 {
     struct leader *leaders = arena_alloc(d->a, ((size_t)d->n_candidates + 1) * sizeof(*leaders));
     bool has_changed = false;
 
-    for (int i = 0; i < d->n_candidates; i++)
-        leaders[i].is_preferred = rack.len > 0 && slice_eq(d->candidates[i].broker->rack, rack);
     for (int i = 0; i < d->topics.n; i++)
-        has_changed |= even_out(&(struct election){d, leaders, &d->topics.v[i], 1, false});
+        has_changed |= even_out(&(struct election){d, tolerance, leaders, &d->topics.v[i], 1, false});
     if (in_total)
-        has_changed |= even_out(&(struct election){d, leaders, d->topics.v, d->topics.n, true});
+        has_changed |= even_out(&(struct election){d, tolerance, leaders, d->topics.v, d->topics.n, true});
     return has_changed;
 }

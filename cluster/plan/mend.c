@@ -28,7 +28,7 @@ static struct candidate *choose_broker(const struct draft *d, const struct plann
 
         if (c->is_usable && (!best || load < least) && (!must_add_rack || planned_adds_rack(p, at, c)) &&
             !planned_is_on(p, c) &&
-            (disks_room(c, limit) >= p->size || disks_fit_in_place(c, source, p->size))) {
+            (disks_have_room(c, p, limit) || disks_fit_in_place(c, source, p->size))) {
             best = c;
             least = load;
         }
@@ -49,7 +49,7 @@ static const char *explain_no_broker(const struct draft *d, const struct planned
                             PARTITION_ARGS(p), p->n, p->n == 1 ? "" : "s",
                             d->n_usable ? arena_printf(d->a, "only %d", d->n_usable) : "no", other,
                             d->n_usable > 1 ? "s" : "");
-    if (choose_broker(d, p, at, false, FILL_TO_EMPTY, true))
+    if (choose_broker(d, p, at, false, FILL_ON_REQUEST, true))
         return arena_printf(d->a,
                             PARTITION_FORMAT " would be in fewer racks without broker %d: add a broker or a "
                                              "disk in its rack, or accept that with `weir drain`",
@@ -58,15 +58,43 @@ static const char *explain_no_broker(const struct draft *d, const struct planned
                         PARTITION_FORMAT
                         " has %s, and with the other moves, no broker can take it and keep "
                         "%d %% of its disk free: add a broker or a disk, or delete records first",
-                        PARTITION_ARGS(p), text_of_bytes(d->a, p->size), 100 - FILL_TO_EMPTY);
+                        PARTITION_ARGS(p), text_of_bytes(d->a, p->size), 100 - FILL_ON_REQUEST);
+}
+
+static bool is_requested(const struct planned *p, int at)
+{
+    return p->v[at].on->leaves || !p->v[at].on->is_gone;
 }
 
 static struct candidate *choose_broker_in_need(const struct draft *d, const struct planned *p, int at,
                                                bool must_add_rack)
 {
-    struct candidate *roomy = choose_broker(d, p, at, must_add_rack, FILL_TO_MEND, false);
+    const enum fill_limit most = is_requested(p, at)             ? FILL_ON_REQUEST
+                                 : p->v[at].on->is_irreplaceable ? FILL_TO_SHARE
+                                                                 : FILL_TO_ALARM;
+    struct candidate *roomy =
+        most > FILL_TO_MEND ? choose_broker(d, p, at, must_add_rack, FILL_TO_MEND, false) : NULL;
 
-    return roomy ? roomy : choose_broker(d, p, at, must_add_rack, FILL_TO_EMPTY, true);
+    return roomy ? roomy : choose_broker(d, p, at, must_add_rack, most, true);
+}
+
+/* True if a broker could take the replica, if only its disk were larger. */
+static bool lacks_only_room(const struct draft *d, const struct planned *p, int at, bool must_add_rack)
+{
+    for (const struct candidate *c = d->candidates; c < d->candidates + d->n_candidates; c++)
+        if (c->is_usable && !planned_is_on(p, c) && (!must_add_rack || planned_adds_rack(p, at, c)))
+            return true;
+    return false;
+}
+
+static const char *explain_no_room(const struct draft *d, const struct planned *p, int at, bool must_add_rack)
+{
+    return arena_printf(
+        d->a,
+        "the replicas of broker %d would fill the other disks%s beyond %d %%, counting a day's growth: "
+        "start that broker, add a broker or a disk, or delete records",
+        p->v[at].seen->broker, must_add_rack && p->v[at].on->broker->rack.len > 0 ? " of its rack" : "",
+        FILL_TO_ALARM);
 }
 
 void mend_replace_replica(struct draft *d, struct planned *p, int at)
@@ -78,10 +106,15 @@ void mend_replace_replica(struct draft *d, struct planned *p, int at)
         to = choose_broker_in_need(d, p, at, false);
         d->fewer_racks += to && is_alone_in_rack;
     }
-    if (to)
+    if (to) {
         draft_move(d, p, at, to, p->v[at].on->leaves ? BALANCE_LEAVING : BALANCE_GONE);
-    else if (!d->obstacle)
-        d->obstacle = explain_no_broker(d, p, at);
+        return;
+    }
+    const bool lacks_room = !is_requested(p, at) && lacks_only_room(d, p, at, is_alone_in_rack);
+
+    p->v[at].on->is_irreplaceable |= lacks_room;
+    if (!d->obstacle)
+        d->obstacle = lacks_room ? explain_no_room(d, p, at, is_alone_in_rack) : explain_no_broker(d, p, at);
 }
 
 static bool is_to_be_emptied(const struct candidate *c)

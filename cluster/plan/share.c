@@ -3,7 +3,7 @@
  * copied twice.
  *
  * It comes to rest: a move for bytes lowers the sum of the squares of the brokers' bytes. A move for numbers doesn't raise that sum,
- * and lowers that of their numbers. It is quick because the search of a pair of brokers continues where it has stopped. */
+ * and lowers that of their numbers. No move makes the brokers' traffic uneven. It is quick because the search of a pair of brokers continues where it has stopped. */
 #include "cluster/plan/draft.h"
 
 enum {
@@ -11,6 +11,8 @@ enum {
     WORTH_MOVING =
         4, /* times the negligible size. No partition in between moves for one measure, and back for the other */
 };
+
+enum { SHARED = REPLICAS + 1 }; /* the measures that this file evens out */
 
 /* A pair of brokers lowers its demands when no replica meets them. */
 enum demand {
@@ -37,14 +39,14 @@ struct search {
 struct trader {
     struct offer *offers; /* the largest first */
     int n_offers;
-    double variance[MEASURES];
-    struct search *searches[MEASURES]; /* in the offers of each other broker */
-    bool is_served[MEASURES];
+    double variance[SHARED];
+    struct search *searches[SHARED]; /* in the offers of each other broker */
+    bool is_served[SHARED];
 };
 
 struct market {
     struct draft *d;
-    const struct tolerance *tolerance;
+    const struct tolerance *tolerance, *of_traffic;
     struct trader *traders; /* one for each candidate */
     bool has_offers;
 };
@@ -98,27 +100,24 @@ static void estimate_variances(struct market *m)
     }
 }
 
-static void begin_searches(struct market *m, const struct tolerance *tolerance)
+static struct market open_market(struct draft *d, const struct tolerance *tolerance)
 {
-    const size_t n = (size_t)m->d->n_candidates;
+    const size_t n = (size_t)d->n_candidates;
+    struct market m = {.d = d,
+                       .tolerance = tolerance,
+                       .of_traffic = tolerance,
+                       .traders = arena_alloc(d->a, (n + 1) * sizeof(*m.traders))};
 
-    m->tolerance = tolerance;
+    estimate_variances(&m);
     for (size_t i = 0; i < n; i++)
-        for (int k = 0; k < MEASURES; k++) {
-            m->traders[i].searches[k] = arena_alloc(m->d->a, n * sizeof(struct search));
-            m->traders[i].is_served[k] = !m->d->candidates[i].is_usable;
+        for (int k = 0; k < SHARED; k++) {
+            m.traders[i].searches[k] = arena_alloc(d->a, n * sizeof(struct search));
+            m.traders[i].is_served[k] = !d->candidates[i].is_usable;
         }
+    return m;
 }
 
 /* ---- which brokers ---- */
-
-static int64_t tolerated_gap(const struct market *m, enum measure k)
-{
-    const int64_t gap = (int64_t)((double)m->d->mean[k] * m->tolerance->percent / 100);
-    const int64_t least = k == BYTES ? m->tolerance->bytes : 1;
-
-    return gap > least ? gap : least;
-}
 
 /* True if the gap is wider than random placement explains. That alone would accept 10 replicas against 6, so their gap has a limit too. */
 static bool exceeds_chance(const struct market *m, enum measure k, int64_t gap, double variance)
@@ -131,7 +130,7 @@ static struct pair find_giver(const struct market *m, struct candidate *to, enum
 {
     const struct trader *taker = &m->traders[to->index];
     struct pair best = {.to = to, .measure = k};
-    int64_t widest = tolerated_gap(m, k);
+    int64_t widest = draft_tolerated_gap(m->d, m->tolerance, k);
 
     for (int i = 0; i < m->d->n_candidates; i++) {
         const int64_t gap = m->d->candidates[i].load[k] - to->load[k];
@@ -178,36 +177,21 @@ static bool meets_demand(const struct market *m, const struct pair *pair, const 
         return true;
     /* Half of the lack stays for smaller replicas, or a new broker would collect all the giants. */
     if (surplus > 0 && lack > 0 &&
-        p->weight > (surplus < lack / 2 ? surplus : lack / 2) + tolerated_gap(m, BYTES) / 2)
+        p->weight >
+            (surplus < lack / 2 ? surplus : lack / 2) + draft_tolerated_gap(d, m->tolerance, BYTES) / 2)
         return false;
-    if (p->topic->n_parts == 1)
-        return true;
     const int *counts = draft_topic_counts(d, p->topic);
     const int has = counts[pair->to->index];
     return has < counts[pair->from->index] &&
            (demand == SPREADS_TOPIC || has == 0 || has < p->topic->n_replicas / d->n_usable);
 }
 
-static bool check_room(const struct pair *pair, const struct offer *o)
+static bool is_possible(const struct market *m, const struct pair *pair, const struct offer *o)
 {
     const struct planned *p = o->part;
 
-    if (p->size <= disks_room(pair->to, p->weight ? FILL_TO_SHARE : FILL_TO_MEND))
-        return true;
-    const struct disk *source = disk_of_replica(pair->from, p->v[o->at].seen);
-    if (disks_fit_in_place(pair->to, source, p->size) || disks_stay_below(pair->to, source, p->size))
-        return true;
-    pair->to->lacks_room = true;
-    return false;
-}
-
-static bool is_possible(const struct pair *pair, const struct offer *o)
-{
-    const struct planned *p = o->part;
-
-    return p->v[o->at].on == pair->from && !planned_is_on(p, pair->to) &&
-           (planned_adds_rack(p, o->at, pair->to) || !planned_adds_rack(p, o->at, pair->from)) &&
-           check_room(pair, o);
+    return p->v[o->at].on == pair->from && draft_may_even_out(p, o->at, pair->to) &&
+           draft_spares_other_goals(m->d, m->of_traffic, p, pair->from, pair->to, BALANCE_SHARE);
 }
 
 static const struct offer *find_offer(struct market *m, const struct pair *pair)
@@ -229,7 +213,7 @@ static const struct offer *find_offer(struct market *m, const struct pair *pair)
 
             if (for_bytes ? o->weight < least / 2 : o->weight / 2 > most)
                 break; /* the rest is no better */
-            if ((o->barred_racks & rack) || o->weight < least || o->weight > most || !is_possible(pair, o))
+            if ((o->barred_racks & rack) || o->weight < least || o->weight > most || !is_possible(m, pair, o))
                 continue;
             if (meets_demand(m, pair, o->part, s->demand)) {
                 s->next = i + 1;
@@ -259,18 +243,23 @@ static const struct offer *find_move(struct market *m, struct pair *pair)
     }
 }
 
-bool share_even_out(struct draft *d, const struct tolerance *begin, const struct tolerance *end)
+bool share_is_uneven(struct draft *d, const struct tolerance *tolerance)
 {
-    struct market m = {.d = d,
-                       .traders = arena_alloc(d->a, ((size_t)d->n_candidates + 1) * sizeof(*m.traders))};
+    struct market m = open_market(d, tolerance);
     struct pair pair;
 
-    estimate_variances(&m);
-    begin_searches(&m, begin);
-    if (!find_move(&m, &pair))
-        return false;
-    begin_searches(&m, end);
+    /* Less slack than the moves will have. Otherwise each small change of the traffic could free a move that was refused before. */
+    m.of_traffic = &(struct tolerance){.percent = 2, .bytes_per_s = NEGLIGIBLE_BYTES_PER_S / 2};
+    return find_move(&m, &pair) != NULL;
+}
+
+bool share_even_out(struct draft *d, const struct tolerance *tolerance)
+{
+    struct market m = open_market(d, tolerance);
+    const int before = d->moves.n;
+    struct pair pair;
+
     for (const struct offer *o; (o = find_move(&m, &pair));)
         draft_move(d, o->part, o->at, pair.to, BALANCE_SHARE);
-    return true;
+    return d->moves.n > before;
 }

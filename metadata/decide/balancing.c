@@ -2,11 +2,12 @@
 #include "metadata/balancing.h"
 #include "base/check.h"
 #include "metadata/decide/change.h"
+#include "metadata/holds.h"
 #include "proto/records/ConfigRecord.h"
 #include "proto/records/UnregisterBrokerRecord.h"
 
 /* A change of a partition has at most two records. */
-_Static_assert(2 * (OWN_MOVES_MAX + BALANCING_STEPS_MAX) + 2 <= CTL_BATCH_MAX, "a round fits into one batch");
+_Static_assert(2 * (OWN_MOVES_MAX + BALANCING_STEPS_MAX) + 3 <= CTL_BATCH_MAX, "a round fits into one batch");
 
 /* Works in steps: if o->more is set, the answer isn't known yet. */
 static bool may_unregister(const struct image *tip, int32_t id, struct ctl_out *o)
@@ -153,6 +154,9 @@ void decide_balancing(const struct image *tip, const void *in, void *out, struct
     if (o->more)
         return;
     change_partitions(tip, round, done, o);
+    struct hold_changes holds = holds_begin(tip, o);
+
+    holds_emit(&holds);
     if (done->has_unregistered)
         ctl_emit(o, RECORD_UNREGISTER_BROKER, false)->unregister_broker = (struct UnregisterBrokerRecord){
             .broker_id = round->retired, .broker_epoch = image_broker(tip, round->retired)->reg.epoch};

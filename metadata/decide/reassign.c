@@ -4,6 +4,7 @@
 #include "metadata/balancing.h"
 #include "metadata/decide/change.h"
 #include "metadata/election/witnesses.h"
+#include "metadata/holds.h"
 #include "proto/order.h"
 #include "proto/schema/AlterPartitionReassignments.h"
 #include "proto/schema/ListPartitionReassignments.h"
@@ -119,7 +120,7 @@ struct api_error reassignment_cancel(struct changer *c, struct change *ch)
 }
 
 static struct api_error reassign_partition(struct changer *c, const struct image_topic *t, struct slice name,
-                                           const move *m, bool any_factor)
+                                           const move *m, bool any_factor, struct hold_changes *holds)
 {
     struct change ch;
 
@@ -129,9 +130,17 @@ static struct api_error reassign_partition(struct changer *c, const struct image
     if (!changer_begin_change(c, m->partition_index, &ch))
         return api_error(c->out, E_UNKNOWN_TOPIC_OR_PARTITION, "Unable to find partition %.*s:%d.",
                          SLICE_ARG(name), m->partition_index);
-    if (m->replicas.n < 0)
-        return reassignment_cancel(c, &ch);
-    return check_and_start(c, &ch, (struct ids){m->replicas.v, m->replicas.n}, any_factor);
+    const bool cancels = m->replicas.n < 0;
+    const struct ids had = ids_without(c->out, ch.old.replicas, ch.old.removing);
+    const struct ids target = cancels ? ids_without(c->out, ch.old.replicas, ch.old.adding)
+                                      : (struct ids){m->replicas.v, m->replicas.n};
+    const struct api_error e =
+        cancels ? reassignment_cancel(c, &ch) : check_and_start(c, &ch, target, any_factor);
+
+    /* To cancel one's own reassignment is no choice of a place. To cancel the balancer's is. */
+    if (!e.err && (!cancels || own_move_find(c->tip, &ch.old)))
+        holds_note_reassignment(holds, t->id, had, target);
+    return e;
 }
 
 /* What the operator asks for is no move of the balancer any more, even if it adds and removes the same replicas. */
@@ -147,6 +156,7 @@ void decide_alter_reassignments(const struct image *tip, const void *in, void *o
     const struct AlterPartitionReassignmentsRequest *req = in;
     struct AlterPartitionReassignmentsResponse *resp = out;
     struct own_moves own = own_moves_decode(o->work, own_moves_text(tip));
+    struct hold_changes holds = holds_begin(tip, o);
     struct changer c;
 
     changer_init(&c, tip, o, true);
@@ -166,7 +176,7 @@ void decide_alter_reassignments(const struct image *tip, const void *in, void *o
                         entry->partitions, requested->partitions.n);
         for (int j = 0; j < requested->partitions.n; j++) {
             struct api_error e = reassign_partition(&c, t, requested->name, &requested->partitions.v[j],
-                                                    req->allow_replication_factor_change);
+                                                    req->allow_replication_factor_change, &holds);
 
             if (t && !e.err)
                 disown_move(&own, t->id, requested->partitions.v[j].partition_index);
@@ -176,6 +186,7 @@ void decide_alter_reassignments(const struct image *tip, const void *in, void *o
     }
     changer_end(&c);
     own_moves_emit(tip, own, o);
+    holds_emit(&holds);
 }
 
 /* ---- ListPartitionReassignments ---- */

@@ -1,6 +1,6 @@
 # What the balancer does, as struct balancer_state in broker/control/balancer/state.h. NodeStatus carries it to the status page, and
 # ListPartitionReassignments to the tools. Both carry it as bytes, without a version: later fields must have tags.
-# Mode is off, propose or on. Leaving is balancer.leaving.brokers. Without HasPlan, only these two and Moves are known.
+# Mode is off, propose or on. Leaving is balancer.leaving.brokers. Without HasPlan, only these two, Moves and the holds are known.
 # An empty text means that there is no such thing, and a negative number that it is unknown.
 data BalancerStatus versions=0 flexible=0+
 
@@ -23,3 +23,5 @@ data BalancerStatus versions=0 flexible=0+
     BytesPerSecond  int64    0+
     Pause           string   0+
     Obstacle        string   0+
+    Holds           string   0+  tag=0
+    HeldBrokers     []int32  0+  tag=1 entity=brokerId

@@ -317,6 +317,7 @@ static void dirs_read(struct tool *t, struct view *v)
         struct DescribeLogDirsRequest *in = session_request(t, API_DescribeLogDirs);
 
         in->topics.n = -1;
+        in->with_traffic = true;
         if (!v->brokers[i].fenced)
             calls[i] = session_queue_call(t, client_node(v->brokers[i].id), API_DescribeLogDirs, in);
     }

@@ -245,6 +245,7 @@ static void balancer_print(struct tool *t, const struct view *v)
     row_optional(r, "secondsLeft", seconds >= 0, seconds);
     row_text(r, "pause", s->pause.len > 0 ? s->pause : SLICE_NULL);
     row_text(r, "obstacle", s->obstacle.len > 0 ? s->obstacle : SLICE_NULL);
+    row_text(r, "holds", s->holds.len > 0 ? s->holds : SLICE_NULL);
     moves_print(t, s, "moves", false);
     moves_print(t, s, "proposals", true);
     row_end(r);

@@ -5,6 +5,7 @@
 #include "cluster/balancer_status.h"
 #include "cluster/plan.h"
 #include "proto/schema/DescribeQuorum.h"
+#include "proto/schema/ElectLeaders.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/client/membership.h"
@@ -15,6 +16,7 @@
 const struct flag flags_drain[] = {
     FLAG_DRAIN_THROTTLE,
     {"cancel", 0, FLAG_BOOL, NULL, NULL, NULL, "stop the drain, and let the broker have new replicas again"},
+    {"leaders", 0, FLAG_BOOL, NULL, NULL, NULL, "copy nothing: only let other brokers lead the broker's partitions"},
     FLAG_DRY_RUN,
     FLAG_YES,
     FLAGS_CLIENT,
@@ -77,6 +79,75 @@ static void cancel_drain(struct tool *t, struct view *v, const struct view_broke
     row_int(&t->rows, "cancelled", moves.n);
     row_print(&t->rows, "Broker {broker} may have new replicas again. {cancelled} moves were cancelled.\n");
     row_end(&t->rows);
+}
+
+/* ---- --leaders ---- */
+
+enum { ELECTION_TIMEOUT_MS = 60000 };
+
+/* For the partitions that the broker leads. Whether it has worked shows in the next view. */
+static bool elect_preferred_leaders(struct tool *t, const struct view *v, int32_t id, int n_led)
+{
+    struct ElectLeadersRequest *in = session_request(t, API_ElectLeaders);
+    struct ElectLeadersRequest_TopicPartitions *topic = NULL;
+    int32_t *next = arena_alloc(&t->arena, (size_t)n_led * sizeof(*next));
+
+    in->timeout_ms = ELECTION_TIMEOUT_MS;
+    PROTO_ARRAY_NEW(&t->arena, ElectLeadersRequest_TopicPartitions, in->topic_partitions, n_led);
+    in->topic_partitions.n = 0;
+    for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++) {
+        if (p->leader != id)
+            continue;
+        if (!topic || !slice_eq(topic->topic, p->topic)) {
+            topic = &in->topic_partitions.v[in->topic_partitions.n++];
+            topic->topic = p->topic;
+            topic->partitions.v = next;
+        }
+        *next++ = p->id;
+        topic->partitions.n++;
+    }
+    return session_send(t, client_any(), API_ElectLeaders, in) != NULL;
+}
+
+static int count_led(const struct view *v, int32_t id)
+{
+    int n = 0;
+
+    for (int i = 0; i < v->n_partitions; i++)
+        n += v->partitions[i].leader == id;
+    return n;
+}
+
+static void drain_leaders(struct tool *t, struct view *v, int32_t id)
+{
+    const struct plan plan = plan_demotion(&t->arena, v, id, view_held_brokers(v));
+    const bool is_dry_run = flag_given(&t->flags, "dry-run"), has_balancer = view_balances_itself(v);
+    const int led = count_led(v, id);
+
+    if (!is_dry_run && ((plan.moves.n > 0 && !moves_start(t, &plan.moves, true)) ||
+                        (led > 0 && !elect_preferred_leaders(t, v, id, led)) || !view_read(t, v)))
+        return;
+    row_begin(&t->rows, NULL);
+    row_int(&t->rows, "broker", id);
+    row_int(&t->rows, "led", led);
+    row_int(&t->rows, "changed", plan.moves.n);
+    row_print(&t->rows, is_dry_run ? "Broker {broker} leads {led} partitions. {changed} partitions would get "
+                                     "another preferred leader.\n"
+                                   : "Broker {broker} led {led} partitions. {changed} partitions have "
+                                     "another preferred leader now.\n");
+    row_end(&t->rows);
+    if (is_dry_run)
+        return;
+    if (has_balancer && plan.moves.n > 0)
+        rows_printf(
+            &t->rows,
+            "The balancer gives it partitions to lead again after balancer.hold.ms, by default in a day.\n");
+    if (count_led(v, id) > 0)
+        tool_fail(
+            t,
+            "broker %d still leads %d partitions, which have no other replica in sync or are being moved: "
+            "run this command again later, or move its replicas with `weir drain %d`",
+            id, count_led(v, id), id);
 }
 
 /* ---- what the operator does next ---- */
@@ -190,6 +261,12 @@ void cmd_drain(struct tool *t)
             "drain needs the id of a broker: `weir drain ID`; `weir cluster list-endpoints` shows the ids");
         return;
     }
+    if (flag_given(&t->flags, "leaders") && flag_given(&t->flags, "cancel")) {
+        tool_usage(t, "--leaders is done at once, and can't be cancelled. To get the leaders back before "
+                      "balancer.hold.ms is over: "
+                      "`weir configs --alter --broker-defaults --add-config balancer.holds=none`");
+        return;
+    }
     if (!session_begin(t) || !view_read(t, &v))
         return;
     const struct view_broker *b = view_broker(&v, (int32_t)id);
@@ -199,6 +276,8 @@ void cmd_drain(struct tool *t)
             id);
     else if (flag_given(&t->flags, "cancel"))
         cancel_drain(t, &v, b);
+    else if (flag_given(&t->flags, "leaders"))
+        drain_leaders(t, &v, b->id);
     else
         drain_broker(t, &v, broker_copy(t, b));
 }

@@ -289,7 +289,8 @@ static void execute_reassignment(struct tool *t)
         return;
     }
     if (view_balances_itself(&v))
-        tool_warn(t, "The balancer may move these partitions again later, unless their topics have "
+        tool_warn(t, "The balancer may move these partitions again after balancer.hold.ms (by default a "
+                     "day), unless their topics have "
                      "balancer.enable=false.");
     view_undo_balancer_moves(&v);
     if (!check_target_brokers(t, &v, &target) || !(now = current_assignments(t, &v, &target)))

@@ -94,6 +94,7 @@ struct replica_info {
     int64_t size;
     int64_t lag; /* records that aren't copied yet, if `future` */
     bool future; /* the replica is being moved to this directory */
+    struct traffic traffic;
 };
 
 /* The results of one loop. */
@@ -108,6 +109,7 @@ struct found_list {
 
 struct log_dirs_call {
     const struct DescribeLogDirsRequest *in;
+    bool with_traffic;
     struct DescribeLogDirsResponse_DescribeLogDirsResult *results;
 };
 
@@ -156,6 +158,15 @@ static bool is_partition_requested(const struct DescribeLogDirsRequest *in, stru
     return bsearch(&key, in->topics.v, (size_t)in->topics.n, sizeof(key), compare_partitions) != NULL;
 }
 
+static struct traffic find_traffic(const struct shard *shard, const struct image_topic *t, int32_t index)
+{
+    const struct log_dirs_call *c = shard->scatter->state;
+    struct partition *p =
+        partition_find_loaded(shard->owner->partitions, &(struct partition_id){t->id, index});
+
+    return p && c->with_traffic ? partition_traffic(p) : (struct traffic){0};
+}
+
 /* Adds a replica, leader or not. A replica that was never used has no directory yet, and size 0. */
 static void add_replica(struct store *st, const struct image_topic *t, int32_t index, struct found_list *list)
 {
@@ -166,7 +177,11 @@ static void add_replica(struct store *st, const struct image_topic *t, int32_t i
         return;
     topic = arena_copy(&list->shard->arena, t->name);
     *vector_add(&list->shard->arena, &list->replica_info) =
-        (struct replica_info){.topic = topic, .index = index, .dir = at.dir, .size = at.size};
+        (struct replica_info){.topic = topic,
+                              .index = index,
+                              .dir = at.dir,
+                              .size = at.size,
+                              .traffic = find_traffic(list->shard, t, index)};
     if (at.future_dir >= 0)
         *vector_add(&list->shard->arena, &list->replica_info) = (struct replica_info){.topic = topic,
                                                                                       .index = index,
@@ -297,6 +312,9 @@ static void fill_dir_result(struct request *r, const struct replica_info *all, i
         p->partition_size = all[i].size;
         p->offset_lag = all[i].lag > 0 ? all[i].lag : 0;
         p->is_future_key = all[i].future;
+        p->bytes_per_second = all[i].traffic.bytes_per_s;
+        p->growth = all[i].traffic.growth;
+        p->measured = all[i].traffic.measured;
     }
 }
 
@@ -339,6 +357,7 @@ void describe_log_dirs(struct request *r)
     }
     s->state = c;
     c->in = sorted_request_copy(r);
+    c->with_traffic = ((const struct DescribeLogDirsRequest *)r->in)->with_traffic;
     s->shard_state_bytes = sizeof(struct found_list);
     PROTO_ARRAY_NEW(&r->arena, DescribeLogDirsResponse_DescribeLogDirsResult, out->results, dirs.n);
     c->results = out->results.v;

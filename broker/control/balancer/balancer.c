@@ -169,6 +169,7 @@ static uint64_t hash_premises(const struct image *image)
     uint64_t hash = map_hash(0, image_config(image, CONFIG_BROKER, SLICE(""), "balancer.mode"));
 
     hash = map_hash(hash, image_config(image, CONFIG_BROKER, SLICE(""), SETTING_BALANCER_LEAVING));
+    hash = map_hash(hash, holds_text(image));
     for (const struct image_broker *b; (b = image_brokers_next(&brokers));)
         if (!b->reg.fenced && !b->reg.in_controlled_shutdown)
             hash = map_hash(hash, slice_of(b->key, sizeof(b->key)));
@@ -357,6 +358,7 @@ static void begin_round(struct timer *timer)
     r->balancer = b;
     arena_init(&r->arena, b->o.node->heap, SIZE_MAX);
     r->ask_dirs.topics.n = -1;
+    r->ask_dirs.with_traffic = true;
     proto_defaults(&NodeStatusRequest_type, &r->ask_status);
     r->ask_status.brief = true;
     r->calls = arena_alloc(&r->arena, 2 * (size_t)b->watch.n * sizeof(*r->calls));
@@ -405,6 +407,15 @@ void balancer_set_image(struct balancer *b, struct image *image, const struct co
     look_again(b, has_new_settings);
 }
 
+/* An operator who turns the balancer off for a reassignment expects the hold afterwards. A cluster that has never used it needs none. */
+int64_t balancer_hold_ms(const struct balancer *b)
+{
+    const bool is_unused =
+        mode_of(b->config) == BALANCER_OFF && strcmp(config_str(b->config, C_balancer_mode), "auto") == 0;
+
+    return is_unused ? 0 : config_int(b->config, C_balancer_hold_ms);
+}
+
 void balancer_set_active(struct balancer *b, bool leads)
 {
     b->leads = leads;
@@ -435,6 +446,7 @@ struct balancer_state balancer_state(const struct balancer *b, struct arena *a)
     for (int i = 0; i < listed.n; i++)
         if (own_move_is_running(b->image, &listed.v[i]))
             *vector_add(a, &s.moves) = round_describe_move(a, b->image, &listed.v[i]);
+    s.holds = round_describe_holds(a, b->image, io_wall_ms(b->o.node->io), balancer_hold_ms(b));
     if (!b->last || b->last->plan.state.mode != s.mode)
         return s;
     const struct balancer_state *planned = &b->last->plan.state;

@@ -22,6 +22,7 @@ struct balancer_options {
 struct balancer *balancer_new(const struct balancer_options *options);
 /* Call it with each image that has been published to the loops. */
 void balancer_set_image(struct balancer *b, struct image *image, const struct config *config);
+int64_t balancer_hold_ms(const struct balancer *b); /* for struct ctl_rules; it needs an image */
 void balancer_set_active(struct balancer *b, bool leads);
 /* Returns `call` when it uses no other loop any more. */
 void balancer_stop(struct balancer *b, struct msg *call);

@@ -1,5 +1,6 @@
 #include "broker/control/balancer/round.h"
 #include "base/text/text.h"
+#include "base/text/units.h"
 #include "cluster/findings.h"
 #include "cluster/image_view.h"
 #include "config/settings.h"
@@ -11,7 +12,8 @@ struct planning {
     const struct round_input *in;
     struct arena *result, *work;
     struct view view;
-    VECTOR(struct slice) pinned;
+    struct holds holds;
+    VECTOR(struct slice) pinned, held_topics;
     VECTOR(int32_t) leaving, gone, unsettled;
     int n_copies;             /* the moves that are copying records now */
     struct own_moves stalled; /* those of them whose targets are down */
@@ -20,6 +22,50 @@ struct planning {
 };
 
 #define IDS(vector) ((struct ids){(vector).v, (vector).n})
+
+/* ---- holds ---- */
+
+static bool is_topic_held(const struct holds *holds, struct uuid id)
+{
+    for (int i = 0; i < holds->n; i++)
+        if (holds->v[i].kind == HOLD_ALL_TOPICS || uuid_eq(holds->v[i].topic, id))
+            return true;
+    return false;
+}
+
+/* NULL: its topic was deleted. */
+static const char *name_hold(struct arena *a, const struct image *image, const struct hold *h)
+{
+    const struct image_topic *t = image_topic_by_id(image, h->topic);
+
+    if (h->kind == HOLD_BROKER)
+        return arena_printf(a, "broker %d", h->broker);
+    return h->kind == HOLD_ALL_TOPICS ? "all topics"
+           : t                        ? arena_printf(a, "topic %.*s", SLICE_ARG(t->name))
+                                      : NULL;
+}
+
+const char *round_describe_holds(struct arena *a, const struct image *image, int64_t now_ms, int64_t hold_ms)
+{
+    enum { NAMED_MAX = 4 };
+    const struct holds holds = holds_decode(a, holds_text(image));
+    const char *names = NULL;
+    int64_t longest_ms = 0;
+    int n = 0;
+
+    for (int i = holds.n - 1; i >= 0; i--) { /* the newest first */
+        const int64_t left_ms = hold_ms_left(&holds.v[i], now_ms, hold_ms);
+        const char *name = left_ms > 0 ? name_hold(a, image, &holds.v[i]) : NULL;
+
+        if (name && n++ < NAMED_MAX)
+            names = names ? arena_printf(a, "%s, %s", names, name) : name;
+        if (name && left_ms > longest_ms)
+            longest_ms = left_ms;
+    }
+    if (n > NAMED_MAX)
+        names = arena_printf(a, "%s and %d more", names, n - NAMED_MAX);
+    return names ? arena_printf(a, "%s, for %s", names, text_of_duration(a, longest_ms / 1000)) : NULL;
+}
 
 /* ---- the view ---- */
 
@@ -48,6 +94,8 @@ static void add_topic(struct planning *x, const struct image_topic *t)
     }
     if (is_pinned)
         *vector_add(x->work, &x->pinned) = t->name;
+    if (is_topic_held(&x->holds, t->id))
+        *vector_add(x->work, &x->held_topics) = t->name;
 }
 
 static const struct view_partition *find_partition(const struct planning *x, struct uuid topic, int32_t index)
@@ -184,7 +232,7 @@ static bool is_target_unwritable(const struct planning *x, const struct own_move
 
 static bool is_urgent(const struct own_move *m)
 {
-    return m->reason != BALANCE_RACKS && m->reason != BALANCE_SHARE;
+    return m->reason != BALANCE_RACKS && !balance_only_evens_out((enum balance_reason)m->reason);
 }
 
 /* Invariant 2. */
@@ -281,6 +329,8 @@ static void plan_steps(struct planning *x)
                                      .gone = IDS(x->gone),
                                      .unsettled = IDS(x->unsettled),
                                      .pinned = {x->pinned.v, x->pinned.n},
+                                     .held_topics = {x->held_topics.v, x->held_topics.n},
+                                     .held_brokers = holds_list_brokers(x->work, x->holds),
                                      .leader_rack = x->in->leader_rack,
                                      .copies_max = count_free_places(x),
                                      .is_under_way = x->plan.is_under_way};
@@ -308,6 +358,7 @@ struct round_plan round_plan(struct arena *a, const struct round_input *in)
                                   .state = {.mode = in->mode, .has_plan = true}}};
 
     arena_init(&work, a->heap, SIZE_MAX);
+    x.holds = holds_decode(&work, holds_text(in->image));
     build_view(&x);
     for (int i = 0; i < in->brokers.n; i++)
         classify_broker(&x, &in->brokers.v[i]);

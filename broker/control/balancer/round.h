@@ -15,6 +15,7 @@
 #include "broker/control/balancer/state.h"
 #include "broker/control/balancer/watch.h"
 #include "metadata/balancing.h"
+#include "metadata/holds.h"
 #include "proto/schema/DescribeLogDirs.h"
 #include "proto/schema/NodeStatus.h"
 
@@ -43,6 +44,8 @@ struct round_plan {
 };
 
 struct round_plan round_plan(struct arena *a, const struct round_input *in);
+/* A clause such as "topic orders and broker 4, for 23 h 5 min". NULL: nothing is held. */
+const char *round_describe_holds(struct arena *a, const struct image *image, int64_t now_ms, int64_t hold_ms);
 /* A running move without its sizes. */
 struct balancer_move round_describe_move(struct arena *a, const struct image *image,
                                          const struct own_move *m);

@@ -1,4 +1,4 @@
-/* What the balancer does, for `weir status`, the status page and the metrics. Every node knows the mode and the moves from the metadata.
+/* What the balancer does, for `weir status`, the status page and the metrics. Every node knows the mode, the moves and the holds from the metadata.
  * Only the active controller knows the rest, as of its last round.
  *
  * Loop:   the control loop.
@@ -22,6 +22,7 @@ struct balancer_move {
 struct balancer_state {
     enum balancer_mode mode;
     VECTOR(struct balancer_move) moves; /* in progress */
+    const char *holds;                  /* what metadata/holds.h lists, in words; NULL: nothing */
     /* This node is the active controller, and has finished a round. Otherwise the rest is empty. */
     bool has_plan;
     VECTOR(struct balancer_move) proposals; /* with BALANCER_PROPOSE: the first steps */

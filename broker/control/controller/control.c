@@ -45,6 +45,7 @@ static void publish_to_loops(struct control *c)
     if (!list_empty(&c->waiting_for_image))
         publisher_wake_now(c->publisher);
     balancer_set_image(c->balancer, ctl_image(c->ctl), publisher_config(c->publisher));
+    c->rules.hold_ms = balancer_hold_ms(c->balancer);
     c->ops.published(c->ops.arg, ctl_image(c->ctl));
 }
 

@@ -221,6 +221,7 @@ static enum err append_records(struct partitions *ps, struct partition *p,
     partition_advance_hw(ps, p); /* even after an error: earlier batches stay appended */
     if (a.base_offset >= 0) {
         ps->follower.replicated_bytes += a.bytes.len;
+        move_count_traffic(p, a.bytes.len);
         store_appended(ps->store, p->open);
     }
     if (err == E_CORRUPT_MESSAGE)

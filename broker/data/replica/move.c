@@ -1,4 +1,4 @@
-/* What a reassignment changes for the replicas of its partition.
+/* What a reassignment changes for the replicas of its partition, and what the balancer needs to know of them.
  *
  * balancer.bytes.per.second applies to the *backlog* of a move that the balancer has begun (metadata/balancing.h): the records that
  * existed when this broker learned of the move. Later ones are copied at full speed, or a busy partition's move would never end. Nothing
@@ -50,6 +50,22 @@ void move_note_leader_end(struct partition *p, int64_t end)
 {
     if (p->move.backlog_end == INT64_MAX)
         p->move.backlog_end = end;
+}
+
+/* What a replica copies before it is first in sync is a backlog, and says nothing about its producers. */
+void move_count_traffic(struct partition *p, size_t bytes)
+{
+    if (!p->was_in_sync)
+        return;
+    traffic_meter_advance(&p->move.meter, partitions_now_ms(p->all),
+                          config_int(p->all->owner->config, C_balancer_window_ms), log_size(p->log));
+    p->move.meter.received += (int64_t)bytes;
+}
+
+struct traffic partition_traffic(struct partition *p)
+{
+    move_count_traffic(p, 0);
+    return traffic_meter_read(&p->move.meter, partitions_now_ms(p->all));
 }
 
 bool move_is_joining(const struct partition *p)

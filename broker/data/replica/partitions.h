@@ -13,6 +13,7 @@
 #include "base/containers/list.h"
 #include "base/pool.h"
 #include "broker/data/replica/replication.h"
+#include "broker/data/replica/traffic_meter.h"
 #include "broker/node/partition_id.h"
 #include "log/follow.h"
 #include "log/log.h"
@@ -119,6 +120,7 @@ struct received {
     uint64_t bytes, records;
 };
 struct received partition_received(const struct partition *p);
+struct traffic partition_traffic(struct partition *p);             /* as a leader or a follower (move.c) */
 uint64_t partitions_replicated_bytes(const struct partitions *ps); /* copied from leaders (follower.c) */
 
 /* ---- waiting for the followers (waits.c) ---- */

@@ -102,6 +102,7 @@ struct partition_move {
     int64_t backlog_end; /* INT64_MAX: not known yet */
     int32_t target;      /* of the balancer's move; -1: there is none */
     bool is_throttled, is_joining, is_leaving;
+    struct traffic_meter meter;
 };
 
 struct partition_purge_wait {
@@ -286,6 +287,7 @@ void move_apply_metadata(struct partition *p, const struct image_topic *topic,
 int32_t move_limit_min_isr(const struct image_topic *topic, const struct image_partition *ip,
                            int32_t setting);
 void move_note_leader_end(struct partition *p, int64_t end);
+void move_count_traffic(struct partition *p, size_t bytes); /* that were appended just now */
 /* The partition is being reassigned, and this replica isn't in the ISR. */
 void move_bar_new_replicas(struct partition *p); /* before the leader proposes an ISR */
 bool move_is_joining(const struct partition *p);

@@ -11,6 +11,7 @@
 #include "proto/schema/BrokerHeartbeat.h"
 #include "proto/schema/BrokerRegistration.h"
 #include "proto/schema/DescribeCluster.h"
+#include "proto/schema/DescribeLogDirs.h"
 #include "proto/schema/Envelope.h"
 #include "proto/schema/Fetch.h"
 #include "proto/schema/InitializeShareGroupState.h"
@@ -52,6 +53,18 @@ static void without_ours_in_record(const struct proto_type *t, void *msg)
 
         r->raft_index = r->configuration_index = 0;
     }
+}
+
+static void without_traffic(struct DescribeLogDirsResponse *r)
+{
+    for (int d = 0; d < r->results.n; d++)
+        for (int i = 0; i < r->results.v[d].topics.n; i++)
+            for (int k = 0; k < r->results.v[d].topics.v[i].partitions.n; k++) {
+                struct DescribeLogDirsResponse_DescribeLogDirsPartition *p =
+                    &r->results.v[d].topics.v[i].partitions.v[k];
+
+                p->bytes_per_second = p->growth = p->measured = 0;
+            }
 }
 
 /* Tagged fields of ours, which Kafka's classes keep but can't name, have their defaults. */
@@ -107,6 +120,10 @@ static void without_ours(const struct proto_type *t, void *msg)
         ((struct BrokerHeartbeatResponse *)msg)->metadata_max_bytes = 0;
     if (t == &InitializeShareGroupStateRequest_type)
         ((struct InitializeShareGroupStateRequest *)msg)->owner = SLICE_NULL;
+    if (t == &DescribeLogDirsRequest_type)
+        ((struct DescribeLogDirsRequest *)msg)->with_traffic = false;
+    if (t == &DescribeLogDirsResponse_type)
+        without_traffic(msg);
     if (t == &ListPartitionReassignmentsRequest_type)
         ((struct ListPartitionReassignmentsRequest *)msg)->with_balancer = false;
     if (t == &ListPartitionReassignmentsResponse_type)

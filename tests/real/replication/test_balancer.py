@@ -77,6 +77,41 @@ def test_an_existing_cluster_balances_only_on_request(tmp_path):
     cluster.stop()
 
 
+def leaders(brokers, topic):
+    return collections.Counter(p.leader for p in clients.partitions(brokers, topic).values())
+
+
+def test_a_broker_without_leaders_gets_none_until_its_hold_ends(tmp_path):
+    """Neither of the topics that `weir drain --leaders` has changed, nor of one that it hasn't."""
+    cluster = Cluster(tmp_path, settings=[QUICK, "balancer.mode=on"]).start()
+    clients.create_topic(cluster, "t", assignment=[[1, 2, 3], [2, 3, 1], [3, 1, 2]] * 2)
+    assert "led 2 partitions" in cluster.weir("drain", 3, "--leaders").stdout
+    clients.create_topic(cluster, "other", assignment=[[1, 2, 3]] * 6)
+    until("the other topic is evened out", lambda: leaders(cluster, "other") == {1: 3, 2: 3})
+    until("the balancer rests", lambda: re.search(r"nothing has to move; held .*: broker 3, topic t, for 23 h", cluster.weir("status").stdout))
+    assert leaders(cluster, "t") == {1: 3, 2: 3}
+    set_for_all(cluster, "balancer.holds=none")
+    until("broker 3 leads its share", lambda: leaders(cluster, "t")[3] == leaders(cluster, "other")[3] == 2)
+    cluster.stop()
+
+
+def test_a_busy_topic_is_shared_by_brokers_with_equal_numbers_of_replicas(tmp_path):
+    """Its bytes are too few to move anything, so only its traffic can."""
+    cluster = Cluster(tmp_path, (COMBINED, BROKER), [QUICK, "balancer.window.ms=1200"]).start()
+    clients.create_topic(cluster, "busy", assignment=[[1]] * 4)
+    clients.create_topic(cluster, "idle", assignment=[[2]] * 4)
+    set_for_all(cluster, "balancer.mode=on")
+    producer = clients.producer(cluster)
+
+    def has_moved_after_more_traffic():
+        for partition in range(4):
+            producer.produce("busy", bytes(200_000), partition=partition)
+        producer.flush(LIMIT)
+        return "balancer: moved busy" in cluster.node(1).output()
+    until("a busy partition has moved", has_moved_after_more_traffic, longest_pause=0.1)
+    cluster.stop()
+
+
 def test_a_new_controller_goes_on_and_leaves_the_operators_move_alone(tmp_path):
     """The active controller, which is no broker, is killed during throttled moves. Its successor finishes them. The operator's move to the
     same broker keeps its target and its throttle."""

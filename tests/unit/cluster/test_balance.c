@@ -1,5 +1,6 @@
 /* Rounds of balance_next() on made-up clusters. Every step of every test is checked against the invariants of balance.h. */
 #include "cluster/balance.h"
+#include "cluster/findings.h"
 #include "cluster/plan.h"
 #include "tests/check.h"
 #include <stdlib.h>
@@ -106,6 +107,23 @@ static struct load load_of(const struct world *w, int32_t broker, int topic)
     return load;
 }
 
+static int64_t count_growth(const struct world *w, int32_t broker)
+{
+    int64_t sum = 0;
+
+    for (const struct view_partition *p = w->partitions; p < w->partitions + w->view.n_partitions; p++)
+        sum += view_replica(p, broker) ? p->traffic.growth : 0;
+    return sum;
+}
+
+/* As measured over a whole day. */
+static void set_traffic(struct world *w, int topic, int64_t bytes_per_s, int64_t growth)
+{
+    for (struct view_partition *p = w->partitions; p < w->partitions + w->view.n_partitions; p++)
+        if (p->topic.p[0] == topic)
+            p->traffic = (struct view_traffic){bytes_per_s, growth, VIEW_WHOLE_WINDOW};
+}
+
 static int count_racks(const struct world *w, const struct view_partition *p)
 {
     unsigned bits = 0;
@@ -144,7 +162,13 @@ static void take_step(struct world *w, const struct balance_step *s)
         return;
     w->copies++;
     CHECK(!w->brokers[s->to].fenced && !ids_has(w->in.leaving, s->to));
-    CHECK(w->dirs[s->to][0].usable >= w->dirs[s->to][0].total / 10);
+    const struct view_dir *disk = w->dirs[s->to];
+    if (w->in.leaving.n > 0 &&
+        (s->reason == BALANCE_LEAVING || s->reason == BALANCE_GONE)) /* these two come in any order */
+        CHECK(disk->usable >= disk->total / 10);
+    else
+        CHECK(disk_percent_used(disk->total, disk->usable - count_growth(w, s->to)) <
+              finding_kinds[FINDING_DISK_ALMOST_FULL].limit);
 }
 
 static struct balance_round next(struct world *w)
@@ -191,6 +215,154 @@ TEST_EACH(balance, new_brokers_get_a_share_of_each_topic, UNITS)
             CHECK(abs(load_of(w, broker, topic).replicas - 6) <= 1);
             CHECK_EQ(load_of(w, broker, topic).leaders, 2);
         }
+    world_drop(w);
+}
+
+/* A small topic is spread over new brokers too, although one large topic has nearly all bytes, and another nearly all replicas. */
+TEST(balance, a_small_topic_is_spread_too)
+{
+    struct world *w = world_new("------", 10000 * GB);
+
+    add(w, 'a', 12, 30 * GB, IDS(0, 1, 2));
+    add(w, 'b', 12, 600 * MB, IDS(0, 1, 2));
+    add(w, 'c', 500, 0, IDS(0, 1, 2));
+    settle(w);
+    for (int broker = 0; broker < 6; broker++)
+        CHECK(load_of(w, broker, 'b').replicas == 6 && load_of(w, broker, 'b').leaders == 2);
+    world_drop(w);
+}
+
+/* Topics with one partition are spread like the partitions of one topic, and so are their leaders. */
+TEST(balance, single_partitions_are_spread_together)
+{
+    struct world *w = world_new("abcabca", 1000 * GB);
+
+    for (int topic = 'a'; topic < 'z'; topic++)
+        add(w, topic, 1, 0, IDS(0, 1, 2));
+    add(w, 'z', 320, 0, IDS(0, 1, 2));
+    settle(w);
+    for (int broker = 0; broker < 7; broker++) {
+        CHECK(abs(load_of(w, broker, 0).replicas - load_of(w, broker, 'z').replicas -
+                  (broker % 3 ? 12 : 8)) <= 1);
+        CHECK(load_of(w, broker, 0).leaders - load_of(w, broker, 'z').leaders <= 4);
+    }
+    world_drop(w);
+}
+
+/* Brokers with equal bytes and replicas share a busy topic, but only once its traffic has been measured for a whole day. */
+TEST(balance, traffic_counts_after_a_day)
+{
+    struct world *w = world_new("--", 1000 * GB);
+
+    add(w, 'a', 10, 10 * GB, IDS(0));
+    add(w, 'b', 10, 10 * GB, IDS(1));
+    set_traffic(w, 'a', MB, 0);
+    for (int i = 0; i < 10; i++)
+        w->partitions[i].traffic.measured--;
+    CHECK_EQ(next(w).steps_left, 0);
+    set_traffic(w, 'a', MB, 0);
+    settle(w);
+    CHECK(load_of(w, 1, 'a').replicas == 5 && load_of(w, 1, 'b').replicas == 5 && w->copies == 10);
+    world_drop(w);
+}
+
+/* A partition with most of its topic's traffic gets a leader of its own, although the numbers of leaders become uneven. */
+TEST(balance, traffic_comes_before_the_numbers_of_leaders)
+{
+    struct world *w = world_new("--", 1000 * GB);
+
+    add(w, 'a', 3, GB, IDS(0, 1));
+    add(w, 'a', 3, GB, IDS(1, 0));
+    set_traffic(w, 'a', MB, 0);
+    w->partitions[0].traffic.bytes_per_s = 5 * MB;
+    settle(w);
+    CHECK(load_of(w, 0, 0).leaders == 1 && w->partitions[0].leader == 0 && w->copies == 0);
+    world_drop(w);
+}
+
+/* Traffic that no broker would notice moves nothing. */
+TEST(balance, little_traffic_moves_nothing)
+{
+    struct world *w = world_new("--", 1000 * GB);
+
+    add(w, 'a', 10, GB, IDS(0));
+    add(w, 'b', 10, GB, IDS(1));
+    set_traffic(w, 'a', 50000, 0);
+    CHECK_EQ(next(w).steps_left, 0);
+    world_drop(w);
+}
+
+/* What an operator has placed isn't evened out, but a dead broker's replicas are replaced all the same. */
+TEST(balance, holds_stop_only_the_evening_out)
+{
+    struct world *w = world_new("----", 1000 * GB);
+
+    add(w, 'a', 12, GB, IDS(0, 1));
+    add(w, 'b', 12, GB, IDS(1, 0, 3));
+    w->in.held_topics = (struct view_names){&w->partitions[0].topic, 1};
+    w->in.held_brokers = IDS(3);
+    settle(w);
+    CHECK(load_of(w, 0, 'a').leaders == 12 && load_of(w, 1, 'a').replicas == 12);
+    CHECK(load_of(w, 2, 'b').replicas > 0 && load_of(w, 3, 0).leaders == 0);
+    w->in.gone = IDS(1);
+    stop(w, 1);
+    settle(w);
+    CHECK_EQ(load_of(w, 1, 0).replicas, 0);
+    world_drop(w);
+}
+
+/* A broker that is held takes a dead leader's replica if it must, but not its leadership. */
+TEST(balance, a_held_broker_inherits_no_leadership)
+{
+    struct world *w = world_new("---", 1000 * GB);
+
+    add(w, 'a', 4, GB, IDS(0, 1));
+    w->in.held_brokers = IDS(2);
+    w->in.gone = IDS(0);
+    stop(w, 0);
+    settle(w);
+    CHECK(load_of(w, 2, 0).replicas == 4 && load_of(w, 2, 0).leaders == 0);
+    world_drop(w);
+}
+
+static const struct {
+    int replicas; /* of 1 % of a disk, on each of the zone's two brokers */
+    int64_t growth;
+    int result;
+} ZONE_DISKS[] = {{42, 0, 84}, {43, 0, 75}, {40, 50 * MB, 80}, {40, 100 * MB, 75}, {40, 400 * MB, 60}};
+
+/* The last broker of a zone takes the replicas of its dead neighbour if they stay below the alarm with a day's growth. Otherwise it keeps
+ * more room, and the operator is told. */
+TEST_EACH(balance, a_dead_broker_fills_no_disk, ZONE_DISKS)
+{
+    struct world *w = world_new("aabb", 100 * GB);
+
+    add(w, 'a', row->replicas, GB, IDS(2, 0));
+    add(w, 'a', row->replicas, GB, IDS(3, 1));
+    set_traffic(w, 'a', 0, row->growth);
+    w->in.gone = IDS(1);
+    stop(w, 1);
+    const char *obstacle = settle(w).obstacle ?: "";
+    CHECK_EQ(load_of(w, 0, 0).replicas, row->result);
+    CHECK((strstr(obstacle, "would fill the other disks of its rack beyond 84 %") != NULL) ==
+          (row->result < 2 * row->replicas));
+    world_drop(w);
+}
+
+/* Only replicas that are in sync take over from a broker that is to lead nothing. */
+TEST(balance, a_demoted_broker_becomes_the_last_replica)
+{
+    struct world *w = world_new("---", 1000 * GB);
+
+    add(w, 'a', 2, GB, IDS(0, 1, 2));
+    add(w, 'b', 1, GB, IDS(0, 1));
+    add(w, 'c', 1, GB, IDS(1, 0, 2));
+    w->replicas[2][1].in_sync = false;
+    const struct plan plan = plan_demotion(&w->arena, &w->view, 0, (struct ids){0});
+    CHECK(plan.moves.n == 2 && plan.copies == 0);
+    CHECK(ids_equal((struct ids){plan.moves.v[0].replicas, 3}, IDS(2, 1, 0)));
+    CHECK(ids_equal((struct ids){plan.moves.v[1].replicas, 3}, IDS(1, 2, 0)));
+    CHECK_EQ(plan_demotion(&w->arena, &w->view, 0, IDS(2)).moves.v[0].replicas[0], 1);
     world_drop(w);
 }
 
@@ -549,6 +721,9 @@ TEST(balance, absurd_sizes_are_limited)
     for (int round = 0; round < 100; round++) {
         for (int i = 0; i < 300; i++)
             w->replicas[i][round % 2].size = sizes[below(w, 6)];
+        for (int i = round % 2; i < 300; i += 2)
+            w->partitions[i].traffic =
+                (struct view_traffic){sizes[below(w, 6)], sizes[below(w, 6)], INT32_MAX};
         w->dirs[round % 4][0] = (struct view_dir){.total = sizes[below(w, 6)], .usable = sizes[below(w, 6)]};
         CHECK(next(w).bytes_left >= 0 && plan_balance(&w->arena, &w->view).bytes >= 0);
     }
@@ -558,6 +733,7 @@ TEST(balance, absurd_sizes_are_limited)
 static void add_random_topic(struct world *w, int topic, int brokers)
 {
     const int64_t unit = below(w, 4) ? MB << below(w, 12) : 0;
+    const int64_t rate = below(w, 2) ? 1000 << below(w, 12) : 0;
     const int replicas = 1 + below(w, 3);
     int32_t ids[REPLICAS_MAX];
 
@@ -565,17 +741,19 @@ static void add_random_topic(struct world *w, int topic, int brokers)
         for (int i = 0; i < replicas; i += !replicas_contain(ids, i, ids[i]))
             ids[i] = below(w, brokers);
         add(w, topic, 1, unit * (1 + below(w, 8)), (struct ids){ids, replicas});
+        w->partitions[w->view.n_partitions - 1].traffic =
+            (struct view_traffic){rate * below(w, 8), below(w, 4) ? 0 : unit, VIEW_WHOLE_WINDOW};
     }
 }
 
-/* Whatever the racks, disks and topics are, rounds keep the invariants and come to rest. A broker that leaves is empty then, or they
- * say why not. */
+/* Whatever the racks, disks, topics and traffic are, rounds keep the invariants and come to rest. A broker that leaves is empty then, or they
+ * say why not. Goals that take turns for ever are rare, so `make soak` draws more clusters, with FULL_SIZE in the environment. */
 TEST(balance, random_clusters_come_to_rest)
 {
     const char *const racks[] = {"----", "--------", "abcabc", "aaaabbc", "ab-ab-", "aabb", "abcdeabcdeaa"};
     struct test_random random = {0};
 
-    for (int trial = 0; trial < 300; trial++) {
+    for (int trial = 0; trial < (getenv("FULL_SIZE") ? 20000 : 300); trial++) {
         struct world *w = world_new(racks[trial % 7], 10000 * GB);
         const int n = w->view.n_brokers;
 

@@ -1,5 +1,6 @@
 /* The balancer's list of its own moves, and its decision. cluster_text() returns "replicas/ISR leader epoch …". */
 #include "metadata/balancing.h"
+#include "metadata/holds.h"
 #include "proto/schema/AlterConfigs.h"
 #include "proto/schema/AlterPartitionReassignments.h"
 #include "proto/schema/BrokerHeartbeat.h"
@@ -361,4 +362,100 @@ TEST(balancing, a_large_cluster_takes_short_turns)
     const clock_t first = time_largest_round(&w, 0), second = time_largest_round(&w, 1);
     CHECK((first < second ? first : second) < TURN_MAX_MS * CLOCKS_PER_SEC / 1000);
     ctl_world_stop(&w);
+}
+
+/* ---- holds ---- */
+
+static const struct {
+    const char *text, *kept;
+} HOLD_LISTS[] = {{"v1 " ID ":1700000000000 4:7 *:0", NULL},
+                  {"v2 4:7", ""},
+                  {"v1  x 4 -1:7 4:-7 4:7:7 " ID " 5:7", "v1 5:7"}};
+
+/* The format stays as it is. Other versions and malformed entries are left out. */
+TEST_EACH(balancing, the_holds_have_a_fixed_format, HOLD_LISTS)
+{
+    struct heap *heap = heap_new(true);
+    struct arena a;
+
+    arena_init(&a, heap, SIZE_MAX);
+    CHECK(slice_eq(holds_encode(&a, holds_decode(&a, SLICE(row->text))),
+                   SLICE(row->kept ? row->kept : row->text)));
+    heap_drop(heap);
+}
+
+/* "t" for a topic, "*" for all topics, and the digit of a broker. */
+static const char *held(struct cluster *c)
+{
+    const struct holds holds = holds_decode(&c->w.arena, holds_text(ctl_image(c->w.c)));
+    char *text = arena_alloc(&c->w.arena, (size_t)holds.n + 1);
+
+    for (int i = 0; i < holds.n; i++)
+        text[i] = (char)(holds.v[i].kind == HOLD_BROKER ? '0' + holds.v[i].broker : "t*"[holds.v[i].kind]);
+    return text;
+}
+
+static void start_holding(struct cluster *c)
+{
+    start(c);
+    c->w.rules.hold_ms = 600;
+}
+
+/* A reassignment holds its topic, and the brokers from which it takes a leadership or a replica. The next one frees no broker. */
+TEST(balancing, a_reassignment_holds_what_it_changes)
+{
+    struct cluster c;
+
+    start_holding(&c);
+    CHECK_EQ(reassign_as_operator(&c, "214"), 0);
+    CHECK_STR(held(&c), "t13");
+    CHECK_EQ(reassign_as_operator(&c, "134"), 0);
+    CHECK_STR(held(&c), "13t2");
+    cluster_stop(&c);
+}
+
+/* Nothing is held for a request that is refused, for a drain, or in a cluster that doesn't use the balancer. */
+TEST(balancing, only_a_choice_is_held)
+{
+    struct cluster c;
+
+    start_holding(&c);
+    CHECK(reassign_as_operator(&c, "119") != 0);
+    cluster_set(&c, CONFIG_BROKER, "", SETTING_BALANCER_LEAVING, "3");
+    CHECK_EQ(reassign_as_operator(&c, "124"), 0);
+    c.w.rules.hold_ms = 0;
+    CHECK_EQ(reassign_as_operator(&c, "214"), 0);
+    CHECK_STR(held(&c), "");
+    cluster_stop(&c);
+}
+
+/* A round removes the holds that have expired, and those from a clock that was far ahead. */
+TEST(balancing, holds_expire)
+{
+    struct cluster c;
+
+    start_holding(&c);
+    CHECK_EQ(reassign_as_operator(&c, "213"), 0);
+    const int64_t now_ms = holds_decode(&c.w.arena, holds_text(ctl_image(c.w.c))).v[0].begin_ms;
+    cluster_set(&c, CONFIG_BROKER, "", SETTING_BALANCER_HOLDS,
+                arena_printf(&c.w.arena, "v1 1:%lld 2:%lld 3:%lld", (long long)now_ms - 600,
+                             (long long)now_ms - 300, (long long)now_ms + 1200));
+    (void)decide(&c, (struct balancing){.retired = -1});
+    CHECK_STR(held(&c), "2");
+    cluster_stop(&c);
+}
+
+/* The list stays small however many topics an operator moves: then all topics are held. */
+TEST(balancing, many_topics_are_held_together)
+{
+    struct cluster c;
+
+    start_holding(&c);
+    struct ctl_out o = {.rules = &c.w.rules, .work = &c.w.arena};
+    struct hold_changes changes = holds_begin(ctl_image(c.w.c), &o);
+    for (int i = 1; i <= 3 * HOLDS_MAX; i++)
+        holds_note_reassignment(&changes, (struct uuid){{(uint8_t)i, (uint8_t)(i >> 8)}}, (struct ids){0},
+                                (struct ids){0});
+    CHECK(changes.holds.n <= HOLDS_MAX && changes.holds.v[0].kind == HOLD_ALL_TOPICS);
+    cluster_stop(&c);
 }

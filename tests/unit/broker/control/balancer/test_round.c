@@ -271,7 +271,7 @@ TEST(balancer_round, the_most_urgent_step_goes_first)
     struct cluster c;
 
     start(&c, 0);
-    CHECK_EQ(run_round(&c, 0).state.moves.v[0].reason, BALANCE_SHARE);
+    CHECK_EQ(run_round(&c, 0).state.moves.v[0].reason, BALANCE_SPREAD);
     cluster_set(&c, CONFIG_BROKER, "", SETTING_BALANCER_LEAVING, "3");
     (void)run_round(&c, 0);
     CHECK_EQ(run_round(&c, 0).state.moves.v[0].reason, BALANCE_LEAVING);

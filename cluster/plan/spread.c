@@ -1,0 +1,113 @@
+/* Spreads each topic evenly over the brokers. A topic that is idle today may be the busiest tomorrow, and its consumers' traffic isn't
+ * measured. If each broker has its share of each topic, neither matters.
+ *
+ * This goal gives way to all others: a move must not make the brokers' traffic, bytes or numbers of replicas uneven. But it is drafted
+ * before them, because on a new broker a share of each topic is also a share of all three. */
+#include "cluster/plan/draft.h"
+#include <stdlib.h>
+#include <sys/param.h>
+
+enum { GAP_FRACTION = 10 }; /* of a broker's share of a topic: so many replicas more or fewer don't matter */
+
+struct spreading {
+    struct draft *d;
+    const struct tolerance *tolerance;
+    struct planned_topic *topic;
+    int tolerated;     /* a gap in its replicas */
+    const int *counts; /* the topic's replicas on each candidate */
+    int *looked_at;    /* for each giver: how many of the topic's partitions */
+};
+
+/* Of two brokers with equally many of the topic's replicas, the one with more in all counts as fuller. */
+static bool is_fuller(const struct spreading *s, const struct candidate *x, const struct candidate *y)
+{
+    const int more = s->counts[x->index] - s->counts[y->index];
+
+    return more ? more > 0 : x->load[REPLICAS] > y->load[REPLICAS];
+}
+
+static void give_away(struct spreading *s, struct planned *p, int at)
+{
+    const struct candidate *from = p->v[at].on;
+    struct candidate *best = NULL;
+
+    for (struct candidate *c = s->d->candidates; c < s->d->candidates + s->d->n_candidates; c++)
+        if (c->is_usable && s->counts[from->index] - s->counts[c->index] > s->tolerated &&
+            (!best || is_fuller(s, best, c)) && draft_may_even_out(p, at, c) &&
+            draft_spares_other_goals(s->d, s->tolerance, p, from, c, BALANCE_SPREAD))
+            best = c;
+    if (best)
+        draft_move(s->d, p, at, best, BALANCE_SPREAD);
+}
+
+/* The fullest broker that may still have something to give. NULL: there is none. */
+static const struct candidate *find_giver(const struct spreading *s)
+{
+    const struct candidate *giver = NULL;
+    int fewest = INT32_MAX;
+
+    for (const struct candidate *c = s->d->candidates; c < s->d->candidates + s->d->n_candidates; c++) {
+        if (c->is_usable && s->counts[c->index] < fewest)
+            fewest = s->counts[c->index];
+        if (s->looked_at[c->index] < s->topic->parts.n && (!giver || is_fuller(s, c, giver)))
+            giver = c;
+    }
+    return giver && s->counts[giver->index] - fewest > s->tolerated ? giver : NULL;
+}
+
+/* Each giver begins its search at another partition. If all began at the first, they would move the same partitions, as a block. */
+static struct planned *next_partition(struct spreading *s, const struct candidate *giver)
+{
+    const int64_t n = s->topic->parts.n, first = n * (giver->index * 618 % 1000) / 1000;
+
+    return s->topic->parts.v[(first + s->looked_at[giver->index]++) % n];
+}
+
+static void spread_topic(struct spreading *s, struct planned_topic *t)
+{
+    s->topic = t;
+    s->tolerated = MAX(t->n_replicas / MAX(s->d->n_usable, 1) / GAP_FRACTION, 1);
+    s->counts = draft_topic_counts(s->d, t);
+    memset(s->looked_at, 0, (size_t)s->d->n_candidates * sizeof(*s->looked_at));
+    for (const struct candidate *giver; (giver = find_giver(s));)
+        for (const int before = s->d->moves.n;
+             s->d->moves.n == before && s->looked_at[giver->index] < t->parts.n;) {
+            struct planned *p = next_partition(s, giver);
+
+            for (int at = 0; at < p->n && p->freedom == FOR_ALL_GOALS; at++)
+                if (p->v[at].on == giver)
+                    give_away(s, p, at);
+        }
+}
+
+struct ranked_topic {
+    struct planned_topic *topic;
+    double heat;
+    int position;
+};
+
+static int hottest_first(const void *a, const void *b)
+{
+    const struct ranked_topic *x = a, *y = b;
+
+    return x->heat != y->heat ? (x->heat < y->heat) - (x->heat > y->heat) : x->position - y->position;
+}
+
+void spread_topics(struct draft *d, const struct tolerance *tolerance)
+{
+    struct ranked_topic *ranked = arena_alloc(d->a, ((size_t)d->topics.n + 1) * sizeof(*ranked));
+    struct spreading s = {.d = d,
+                          .tolerance = tolerance,
+                          .looked_at = arena_alloc(d->a, ((size_t)d->n_candidates + 1) * sizeof(int))};
+
+    for (int i = 0; i < d->topics.n; i++) {
+        struct planned_topic *t = d->topics.v[i];
+
+        ranked[i] = (struct ranked_topic){.topic = t, .position = i};
+        for (int k = 0; k < t->parts.n; k++)
+            ranked[i].heat += planned_heat(t->parts.v[k]) / t->parts.n;
+    }
+    qsort(ranked, (size_t)d->topics.n, sizeof(*ranked), hottest_first);
+    for (int i = 0; i < d->topics.n; i++)
+        spread_topic(&s, ranked[i].topic);
+}

@@ -102,6 +102,8 @@ int64_t sim_file_calls(const struct sim *s, int node); /* so far */
 bool sim_size_fail_at(struct sim *s, int node, int64_t nth);
 void sim_disk_limit(struct sim *s, int node,
                     int64_t bytes); /* counted in pages of 4 KiB; E_FULL beyond; -1: no limit */
+/* While it has no limit, the disk reports this size, of which other programs take `foreign` bytes. No write fails for that. 0 ends it. */
+void sim_disk_share(struct sim *s, int node, int64_t size, int64_t foreign);
 void sim_disk_errors(struct sim *s, uint32_t ppm); /* sets the option disk_error_ppm */
 /* Makes every file call below that path fail with E_IO. NULL ends this. The string isn't copied. */
 void sim_disk_break(struct sim *s, int node, const char *below);

@@ -120,6 +120,12 @@ def test_a_month_of_the_backup():
 
 
 @pytest.mark.soak
+def test_balancing_comes_to_rest():
+    """The planner's goals don't take turns for ever in any of 20,000 random clusters."""
+    run(BIN / "unit", "balance/random_clusters_come_to_rest", timeout=None, env={**os.environ, "FULL_SIZE": "1"})
+
+
+@pytest.mark.soak
 def test_large_balancing():
     """The planner alone, with 50 brokers and 50,000 partitions, ends within a tenth of the mean and copies at most 1.3 times the necessary
     bytes: after growth, for a drain, and from a lopsided start."""

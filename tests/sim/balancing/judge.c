@@ -29,12 +29,21 @@ struct move {
     bool has_copied[ENDS]; /* that node has sent or received all of these bytes, in that life */
 };
 
+/* It counts only while the same controller reads the same clock. */
+struct choice {
+    struct uuid topic;
+    int64_t ns;
+    int32_t epoch;
+    int clock_jumps;
+};
+
 struct judge {
     struct decisions decisions;
     struct world *w;
     struct arena scratch;
     VECTOR(struct request_sent) requests;
     VECTOR(struct move) moves;
+    VECTOR(struct choice) choices;             /* of the operator's */
     int64_t serving_until[VIEW_NODES_MAX + 1]; /* when each broker was last unfenced, and not stopping */
     int64_t last_change_ns;
     const char *ban;
@@ -125,6 +134,29 @@ static int count_copies(const struct judge *j)
     return n;
 }
 
+static void check_hold(const struct judge *j, const struct step *s)
+{
+    for (const struct choice *c = j->choices.v; c < j->choices.v + j->choices.n; c++)
+        DEMAND(s,
+               !uuid_eq(c->topic, s->now.topic) || s->ns - c->ns > HOLD_MS * NS_PER_MS - NOTICE_NS ||
+                   c->epoch != j->decisions.epoch || c->clock_jumps != j->w->clock_jumps,
+               "the operator has reassigned its topic at %lld ms", (long long)(c->ns / NS_PER_MS));
+}
+
+/* The balancer stops one percent below the alarm. That covers what the clients have written since its round began. */
+static void check_room(const struct judge *j, const struct step *s)
+{
+    const struct world *w = j->w;
+
+    if (!w->foreign[s->to] || judge_is_leaving(j, s->from))
+        return;
+    const int64_t used = w->foreign[s->to] + sim_disk_used(w->s, s->to) +
+                         balancing_replica_bytes(w, &s->old, s->old.state.leader);
+
+    DEMAND(s, used <= TIGHT_DISK_BYTES / 100 * 85, "it takes the disk to %lld bytes", (long long)used);
+    tally_add(TALLY_balancing_moves_to_tight_disks, 1);
+}
+
 static void check_step(struct judge *j, const struct step *s)
 {
     const struct world *w = j->w;
@@ -142,12 +174,16 @@ static void check_step(struct judge *j, const struct step *s)
     DEMAND(s, must_go || is_serving(j, giver), "broker %d isn't gone yet", giver);
     if (!(judge_is_leaving(j, giver) && !is_serving(j, giver)) && !(w->filled & NODE_BIT(s->from)))
         check_pauses(j, s);
+    if (!must_go && !(w->filled & NODE_BIT(s->from)) && !w->foreign[s->from] &&
+        balancing_count_racks(w, target) == balancing_count_racks(w, s->old.replicas))
+        check_hold(j, s);
     if (!s->to) {
         tally_add(TALLY_balancing_reorders, 1);
         return;
     }
     DEMAND(s, is_serving(j, s->to) && !judge_is_leaving(j, s->to), "the new broker is down, or is to leave");
     DEMAND(s, count_copies(j) < w->max_moves, "%d moves copy already", w->max_moves);
+    check_room(j, s);
     tally_add(TALLY_balancing_moves_off_leaving_brokers, judge_is_leaving(j, s->from));
     tally_add(TALLY_balancing_moves_off_gone_brokers, must_go && !judge_is_leaving(j, s->from));
     tally_add(TALLY_balancing_moves_off_full_disks, s->from == w->crowded);
@@ -280,11 +316,10 @@ static bool is_requested(struct judge *j, const struct step *s)
     return false;
 }
 
-static bool has_balancers_mark(const struct batch_content *b)
+static bool changes_setting(const struct batch_content *b, const char *name)
 {
     for (int i = 0; i < b->n; i++)
-        if (b->records[i].type == RECORD_CONFIG &&
-            slice_eq(b->records[i].config.name, SLICE("balancer.moves")))
+        if (b->records[i].type == RECORD_CONFIG && slice_eq(b->records[i].config.name, SLICE(name)))
             return true;
     return false;
 }
@@ -305,6 +340,13 @@ static struct step read_step(struct judge *j, const struct record_partition_chan
                      name_of(a, &s.old), s.old.state.leader, ids_as_digits(a, s.old.state.isr),
                      ids_as_digits(a, s.old.state.replicas), ids_as_digits(a, s.target));
     return s;
+}
+
+static void note_choice(struct judge *j, const struct step *s)
+{
+    *vector_add(&j->w->arena, &j->choices) =
+        (struct choice){s->now.topic, s->ns, j->decisions.epoch, j->w->clock_jumps};
+    tally_add(TALLY_balancing_choices_of_the_operator, 1);
 }
 
 static void judge_change(struct judge *j, const struct decision *d, const struct record_partition_change *c)
@@ -332,8 +374,12 @@ static void judge_change(struct judge *j, const struct decision *d, const struct
         }
     } else if (is_operators) {
         tally_add(TALLY_balancing_moves_overridden_by_the_operator, m && m->by == BY_BALANCER);
+        if (is_moving(&s.now) && !(j->w->leaving & s.old.replicas) &&
+            changes_setting(&d->batch, "balancer.holds"))
+            note_choice(j, &s);
         if (is_moving(&s.now))
-            add_move(j, &s)->by = !m && has_balancers_mark(&d->batch) ? BY_EITHER : BY_OPERATOR;
+            add_move(j, &s)->by =
+                !m && changes_setting(&d->batch, "balancer.moves") ? BY_EITHER : BY_OPERATOR;
     } else {
         DEMAND(&s, s.old.state.leader > 0, "it has no leader");
         DEMAND(&s, !(node_set_of(s.now.replicas) & ~s.old.replicas) || s.to, "it doesn't wait for the copy");

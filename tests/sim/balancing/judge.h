@@ -10,6 +10,8 @@
  *  5. is one of at most balancer.max.moves that copy. No broker sends or receives them much faster than balancer.bytes.per.second
  *  6. ends with the new replica in the ISR and whole on its disk, and leaves no ISR below its minimum that wasn't so before
  *  7. changes no throttle of the operator's
+ *  8. takes no disk beyond the alarm of `weir status`, unless it empties a broker that is to leave
+ *  9. doesn't just even out a topic that the operator has reassigned less than balancer.hold.ms ago
  * Only a broker that is to leave, is down and is empty gets unregistered.
  *
  * A balanced cluster (balanced.c):

@@ -79,6 +79,18 @@ static struct txn_clients *start_transactions(struct world *w)
     return txn_clients_new(w->s, TRANSACTIONS_NODE, w->n, w->injector);
 }
 
+/* Other programs' files leave the disks close to the alarm: some have room for a few replicas, and some for none. */
+static void tighten_disks(struct world *w)
+{
+    for (int i = 1; i <= w->n; i++) {
+        const int64_t used = sim_disk_used(w->s, i <= w->joined ? i : 1);
+
+        w->foreign[i] = TIGHT_DISK_BYTES / 1000 * draw(w, draw(w, 0, 1) ? 720 : 830, 860) - used;
+        sim_disk_share(w->s, i, TIGHT_DISK_BYTES, w->foreign[i]);
+    }
+    sim_note(w->s, "FAULT: the disks are tight");
+}
+
 /* ---- rest ---- */
 
 static const char *find_unrest(struct run *r)
@@ -127,6 +139,8 @@ static void recover(struct run *r)
     sim_note(w->s, "FAULTS end");
     sim_calm(w->s);
     events_heal(w);
+    for (int i = 1; i <= w->n; i++)
+        sim_disk_share(w->s, i, 0, w->foreign[i] = 0);
     w->mode = "on";
     w->is_calm = true;
     clients_goal(w->clients, GOAL);
@@ -233,6 +247,7 @@ static void restart_brokers(struct run *r)
         balancing_run(w, draw(w, 0, 1200));
         if (sim_up(w->s, judge_controller(w->judge)))
             fault_wall_jump(w->s, judge_controller(w->judge));
+        w->clock_jumps++;
         balancing_run(w, draw(w, 0, 1200));
         events_heal(w);
         SIM_CHECK(sim_run(w->s, weir_node_ready, w->nodes[node], CHANGE_S * NS_PER_S),
@@ -298,6 +313,8 @@ void scenario_balancing(struct sim *s)
               "the cluster doesn't start");
     r.transactions = draw(w, 0, 7) ? NULL : start_transactions(w);
 
+    if (draw(w, 0, 3) == 0)
+        tighten_disks(w);
     events_run(w);
     recover(&r);
     change_once(&r);

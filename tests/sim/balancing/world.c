@@ -19,6 +19,8 @@ void balancing_make_nodes(struct world *w)
         "replica.lag.time.max.ms=3000",
         "leader.imbalance.check.interval.seconds=3",
         "balancer.interval.ms=1000",
+        "balancer.window.ms=12000",
+        arena_printf(a, "balancer.hold.ms=%d", HOLD_MS),
         BAD_DISKS_SETTINGS,
         "log.flush.offset.checkpoint.interval.ms=3000",
         w->weak ? "log.durable=false" : "log.durable=true",

@@ -9,6 +9,7 @@
 
 enum { REPLICAS = 3, RACKS_MAX = 3 };
 enum { CLIENTS_NODE = 20, OPERATOR_NODE, TRANSACTIONS_NODE };
+enum { HOLD_MS = 6000, TIGHT_DISK_BYTES = 50 << 20 };
 enum { FETCH_BYTES = 16000 }; /* the most in a response to a follower; no batch of a cold topic is larger */
 #define COLD_PREFIX        "cold" /* of the topics that are written only at the start */
 #define PINNED_TOPIC       "cold-pinned"
@@ -41,6 +42,9 @@ struct world {
     uint32_t filled; /* their disks have been full at some time */
     int crowded;     /* another program's file takes most of its disk now; 0: none */
     int64_t crowded_disk_bytes;
+    int64_t foreign[VIEW_NODES_MAX +
+                    1]; /* on disks of TIGHT_DISK_BYTES, until the faults end; 0: the disk is large */
+    int clock_jumps;
     struct lasting_fault lasting;
     bool is_calm; /* the operator begins nothing more */
 

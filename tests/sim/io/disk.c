@@ -115,11 +115,24 @@ void disk_limit(struct disk *d, int64_t bytes)
     d->limit = bytes;
 }
 
-void disk_space(struct disk *d, int64_t *bytes_free, int64_t *bytes)
+void disk_share(struct disk *d, int64_t size, int64_t foreign)
+{
+    d->size = size;
+    d->foreign = foreign;
+}
+
+int64_t disk_used(struct disk *d)
 {
     disk_collect(d);
-    *bytes = d->limit >= 0 ? d->limit : INT64_C(1) << 40;
-    *bytes_free = *bytes > d->used ? *bytes - d->used : 0;
+    return d->limit >= 0 && d->used > d->limit ? d->limit : d->used;
+}
+
+void disk_space(struct disk *d, int64_t *bytes_free, int64_t *bytes)
+{
+    const int64_t used = disk_used(d) + (d->limit >= 0 ? 0 : d->foreign);
+
+    *bytes = d->limit >= 0 ? d->limit : d->size > 0 ? d->size : INT64_C(1) << 40;
+    *bytes_free = *bytes > used ? *bytes - used : 0;
 }
 
 /* A torn write: each of its sectors has the old content or the new one. */

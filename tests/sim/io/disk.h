@@ -74,7 +74,9 @@ bool inode_failed(const struct inode *ino);
 bool inode_locked(const struct inode *ino);
 void inode_lock(struct inode *ino, bool on);
 
-void disk_limit(struct disk *d, int64_t bytes); /* -1: none */
+void disk_limit(struct disk *d, int64_t bytes);                 /* -1: none */
+void disk_share(struct disk *d, int64_t size, int64_t foreign); /* sim_disk_share() */
+int64_t disk_used(struct disk *d);                              /* by its own files; at most its limit */
 void disk_space(struct disk *d, int64_t *bytes_free, int64_t *bytes);
 /* Simulates a power failure: each unsynced write is kept, lost or torn at sectors, and each directory change is kept or lost. No file
  * may be open. */

@@ -68,7 +68,8 @@ struct disk {
     struct inode *inodes;
     struct name_change *names;
     int n_names, names_capacity;
-    int64_t used, limit; /* bytes */
+    int64_t used, limit;   /* bytes */
+    int64_t size, foreign; /* disk_share() */
     int garbage;
 };
 

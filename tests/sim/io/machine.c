@@ -236,10 +236,7 @@ void sim_disk_break(struct sim *s, int node, const char *below)
 
 int64_t sim_disk_used(const struct sim *s, int node)
 {
-    int64_t left, all;
-
-    disk_space(s->hosts[node].disk, &left, &all);
-    return all - left;
+    return disk_used(s->hosts[node].disk);
 }
 
 void sim_disk_limit(struct sim *s, int node, int64_t bytes)
@@ -248,6 +245,11 @@ void sim_disk_limit(struct sim *s, int node, int64_t bytes)
 
     ASSERT(h->disk);
     disk_limit(h->disk, bytes);
+}
+
+void sim_disk_share(struct sim *s, int node, int64_t size, int64_t foreign)
+{
+    disk_share(host_of(s, node)->disk, size, foreign);
 }
 
 void sim_disk_stall(struct sim *s, int node, int64_t until_ns)

@@ -1,157 +1,10 @@
 #include "cluster/diagnosis.h"
-#include "base/check.h"
 #include "base/fairness/account.h"
 #include "base/text/text.h"
 #include "base/text/units.h"
 #include "cluster/balancer_status.h"
+#include "cluster/examination.h"
 #include "proto/schema/NodeStatus.h"
-
-enum {
-    NAMED_MAX = 5,       /* subjects that a sentence names */
-    NAME_BYTES_MAX = 300 /* of each of them */
-};
-
-#define NO_FINDING FINDING_KINDS
-
-struct examination {
-    struct arena *arena;
-    const struct view *view;
-    struct finding causes[FINDING_KINDS]; /* by id; what == NULL: not found */
-    enum finding_id *broker_causes;       /* indexed like view.brokers: why its replicas may be missing */
-};
-
-/* ---- sentences ---- */
-
-/* The brokers, topics or disks that a finding is about. */
-struct subjects {
-    int n;
-    struct slice v[FINDING_NAMES_MAX];
-};
-
-static void subject_add(struct subjects *s, struct slice name)
-{
-    if (s->n < FINDING_NAMES_MAX)
-        s->v[s->n] = name;
-    s->n++;
-}
-
-#define SUBJECT_PRINTF(x, s, ...) subject_add(s, SLICE(arena_printf((x)->arena, __VA_ARGS__)))
-
-/* "a", "a and b", "a, b and c", "a, b, c, d, e and 7 more" */
-static const char *subjects_text(struct arena *a, const struct subjects *s)
-{
-    const char *out = "";
-
-    for (int i = 0; i < s->n && i < NAMED_MAX; i++) {
-        const bool cut = s->v[i].len > NAME_BYTES_MAX;
-        const char *separator = i + 1 == s->n ? " and " : ", ";
-
-        out = arena_printf(a, "%s%s%.*s%s", out, i ? separator : "", cut ? NAME_BYTES_MAX : (int)s->v[i].len,
-                           s->v[i].p, cut ? "..." : "");
-    }
-    return s->n > NAMED_MAX ? arena_printf(a, "%s and %d more", out, s->n - NAMED_MAX) : out;
-}
-
-/* "topic a", "topics a and b" */
-static const char *subjects_with_noun(struct arena *a, const char *noun, const struct subjects *s)
-{
-    return arena_printf(a, "%s%s %s", noun, s->n == 1 ? "" : "s", subjects_text(a, s));
-}
-
-static struct view_names subjects_copy(struct arena *a, const struct subjects *s)
-{
-    const int n = s->n < FINDING_NAMES_MAX ? s->n : FINDING_NAMES_MAX;
-
-    return (struct view_names){(const void *)arena_copy(a, slice_of(s->v, (size_t)n * sizeof(*s->v))).p, n};
-}
-
-/* For the placeholders of a template, which findings.def describes. */
-struct values {
-    int n;
-    const char *names, *detail;
-};
-
-static struct slice placeholder_value(struct arena *a, struct slice placeholder, struct values values)
-{
-    struct slice many = placeholder, key;
-
-    (void)slice_cut(&many, '|', &key);
-    if (many.p)
-        return values.n == 1 ? key : many;
-    if (slice_is(key, "n"))
-        return SLICE(arena_printf(a, "%d", values.n));
-    const char *text = slice_is(key, "names") ? values.names : values.detail;
-    ASSERT(text); /* whoever adds a finding gives each value that its row in findings.def names */
-    return SLICE(text);
-}
-
-static const char *expand_template(struct arena *a, const char *template, struct values values)
-{
-    struct slice rest = SLICE(template), text, placeholder;
-    const char *out = "";
-
-    while (slice_cut(&rest, '{', &text)) {
-        const struct slice value =
-            slice_cut(&rest, '}', &placeholder) ? placeholder_value(a, placeholder, values) : SLICE("");
-
-        out = arena_printf(a, "%s%.*s%.*s", out, (int)text.len, text.p, (int)value.len, value.p);
-    }
-    return out;
-}
-
-static const char *add_flags_to_commands(struct arena *a, const char *advice, const char *flags)
-{
-    const char *out = "", *command, *end;
-
-    for (; (command = strstr(advice, "`weir ")) && (end = strchr(command + 1, '`')); advice = end + 1)
-        out = arena_printf(a, "%s%.*s%s`", out, (int)(end - advice), advice, flags);
-    return arena_printf(a, "%s%s", out, advice);
-}
-
-/* ---- findings ---- */
-
-/* Keeps the list sorted by severity. */
-static struct finding *finding_insert(struct arena *a, struct diagnosis *d, const struct finding *f)
-{
-    int at = 0;
-
-    while (at < d->n && d->v[at].level >= f->level)
-        at++;
-    *vector_insert(a, d, at) = *f;
-    return &d->v[at];
-}
-
-/* Adds a finding as an effect of `cause`, which has been added before, or on its own if `cause` is NO_FINDING. */
-static struct finding *add_finding(struct examination *x, enum finding_id cause, enum finding_id id,
-                                   struct values values)
-{
-    const struct finding_kind *kind = &finding_kinds[id];
-    struct finding f = {
-        .id = id, .level = kind->severity, .what = expand_template(x->arena, kind->text, values)};
-
-    if (cause == NO_FINDING) {
-        f.next = expand_template(x->arena, kind->advice, values);
-        x->causes[id] = f;
-        return &x->causes[id];
-    }
-    if (x->causes[cause].level < f.level)
-        x->causes[cause].level = f.level;
-    return finding_insert(x->arena, &x->causes[cause].effects, &f);
-}
-
-/* Adds a finding on its own, unless it has no subjects. */
-static void add_cause(struct examination *x, enum finding_id id, const struct subjects *s, const char *detail)
-{
-    if (s->n > 0)
-        add_finding(x, NO_FINDING, id, (struct values){s->n, subjects_text(x->arena, s), detail});
-}
-
-static void add_advice(struct examination *x, enum finding_id cause, enum finding_id advice,
-                       struct values values)
-{
-    x->causes[cause].next = arena_printf(x->arena, "%s; %s", x->causes[cause].next,
-                                         expand_template(x->arena, finding_kinds[advice].advice, values));
-}
 
 /* ---- brokers and disks ---- */
 
@@ -734,6 +587,52 @@ static void throttles_check(struct examination *x)
     add_cause(x, FINDING_THROTTLE_LEFT, &s, detail);
 }
 
+/* ---- racks ---- */
+
+/* True if n replicas or voters can be spread so that `needed` of them survive the loss of any rack. */
+static bool has_enough_racks(int racks, int n, int needed)
+{
+    return n - (n + racks - 1) / racks >= needed;
+}
+
+/* What more racks would have to mend is only a note: the operator may have chosen to run in two. */
+static void racks_check(struct examination *x)
+{
+    const struct view *v = x->view;
+    const int racks = view_count_racks(v);
+    struct slice of_quorum = view_quorum_vital_rack(v), unavoidable = SLICE_NULL, first = SLICE_NULL,
+                 last_topic = SLICE_NULL;
+    struct subjects topics = {0};
+    int n = 0;
+
+    if (racks < 2)
+        return;
+    if (of_quorum.p && has_enough_racks(racks, v->n_voters, v->n_voters / 2 + 1))
+        add_finding(x, NO_FINDING, FINDING_VOTERS_SHARE_A_RACK,
+                    (struct values){.n = 1, .detail = arena_str(x->arena, of_quorum)});
+    else
+        unavoidable = of_quorum;
+    for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++) {
+        const struct slice rack = view_partition_vital_rack(v, p);
+
+        if (rack.p && !has_enough_racks(racks, view_count_settled(p), view_needed_replicas(p))) {
+            unavoidable = rack;
+        } else if (rack.p) {
+            first = n++ ? first : rack;
+            if (!slice_eq(last_topic, p->topic))
+                subject_add(&topics, last_topic = p->topic);
+        }
+    }
+    if (n > 0)
+        add_finding(
+            x, NO_FINDING, FINDING_REPLICAS_SHARE_A_RACK,
+            (struct values){n, subjects_with_noun(x->arena, "topic", &topics), arena_str(x->arena, first)})
+            ->topics = subjects_copy(x->arena, &topics);
+    if (unavoidable.p)
+        add_finding(x, NO_FINDING, FINDING_TOO_FEW_RACKS,
+                    (struct values){.n = racks, .detail = arena_str(x->arena, unavoidable)});
+}
+
 /* ---- groups ---- */
 
 /* Any client can choose a group's name. So only harmless names get into a command that the operator will paste. */
@@ -954,6 +853,7 @@ static void examine(struct examination *x)
     quorum_check(x);
     partitions_check(x);
     advise_removal(x);
+    racks_check(x);
     balancer_check(x);
     versions_check(x);
     orphans_check(x);

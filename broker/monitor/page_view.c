@@ -64,10 +64,21 @@ static bool is_as_it_should_be(const struct view *v, const struct image_partitio
     return p->leader == p->ids[0] && p->n_isr == p->n_replicas;
 }
 
+/* Saves the copy of most partitions. Their brokers are in the view. */
+static bool has_own_rack_for_each_replica(const struct view *v, const struct image_partition *p)
+{
+    for (int i = 1; i < p->n_replicas; i++)
+        for (int k = 0; k < i; k++)
+            if (slice_eq(view_broker(v, p->ids[i])->rack, view_broker(v, p->ids[k])->rack))
+                return false;
+    return true;
+}
+
 static void partitions_fill(struct arena *a, struct view *v, const struct numbers *n)
 {
     struct image_topics topics = image_topics_from(n->image, SLICE_NULL);
     const struct image_topic *t;
+    const bool has_racks = view_count_racks(v) > 1;
     VECTOR(struct view_partition) all = {0};
 
     while ((t = image_topics_next(&topics))) {
@@ -77,11 +88,16 @@ static void partitions_fill(struct arena *a, struct view *v, const struct number
 
         while ((p = image_partitions_next(&partitions))) {
             v->moving += partition_is_moving(p);
-            if (is_as_it_should_be(v, p))
+            const bool is_healthy = is_as_it_should_be(v, p);
+
+            if (is_healthy && (!has_racks || has_own_rack_for_each_replica(v, p)))
                 continue;
             if (!min_isr)
                 min_isr = (int)setting_int(settings_of(n->config, n->image, t->name), T_min_insync_replicas);
-            *vector_add(a, &all) = image_view_partition(a, t, p, min_isr);
+            const struct view_partition seen = image_view_partition(a, t, p, min_isr);
+
+            if (!is_healthy || view_partition_vital_rack(v, &seen).p)
+                *vector_add(a, &all) = seen;
         }
     }
     v->partitions = all.v;

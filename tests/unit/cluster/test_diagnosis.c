@@ -582,3 +582,35 @@ TEST(diagnosis, short_memory_names_the_largest_user)
     CHECK(strstr(diagnose(&w->arena, &w->view, "").v[0].what, "(70% used, 50% by user eve)"));
     heap_drop(w->heap);
 }
+
+static const struct {
+    const char *racks; /* of the brokers 1 to 4, of which the last is no voter and has no replica */
+    int replicas;
+    const char *found;
+} RACKS[] = {{"abcc", 3, ""},
+             {"aaaa", 3, ""},
+             {"aabc", 3, "VOTERS_SHARE_A_RACK REPLICAS_SHARE_A_RACK "},
+             {"aabc", 2, "VOTERS_SHARE_A_RACK "}, /* it doesn't survive the loss of a broker either */
+             {"aabb", 3, "TOO_FEW_RACKS "}};
+
+/* Status warns if the loss of one rack would stop the quorum or a partition. It only notes what two racks can't do better. */
+TEST_EACH(diagnosis, the_loss_of_a_rack_is_foreseen, RACKS)
+{
+    struct world *w = world_new();
+    struct view_broker brokers[4];
+    const char *found = "";
+
+    for (int i = 0; i < 4; i++) {
+        brokers[i] = w->brokers[i % 3];
+        brokers[i].id = i + 1;
+        brokers[i].rack = slice_of(row->racks + i, 1);
+    }
+    w->view.brokers = brokers;
+    w->view.n_brokers = 4;
+    w->partition.n = row->replicas;
+    const struct diagnosis d = diagnose(&w->arena, &w->view, "");
+    for (int i = 0; i < d.n; i++)
+        found = arena_printf(&w->arena, "%s%s ", found, finding_kinds[d.v[i].id].name);
+    CHECK_STR(found, row->found);
+    heap_drop(w->heap);
+}

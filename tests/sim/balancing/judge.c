@@ -143,12 +143,13 @@ static void check_hold(const struct judge *j, const struct step *s)
                "the operator has reassigned its topic at %lld ms", (long long)(c->ns / NS_PER_MS));
 }
 
-/* The balancer stops one percent below the alarm. That covers what the clients have written since its round began. */
+/* The balancer stops one percent below the alarm. That covers what the clients have written since its round began. The fault that fills a
+ * disk also makes it report another size. */
 static void check_room(const struct judge *j, const struct step *s)
 {
     const struct world *w = j->w;
 
-    if (!w->foreign[s->to] || judge_is_leaving(j, s->from))
+    if (!w->foreign[s->to] || w->filled & NODE_BIT(s->to) || judge_is_leaving(j, s->from))
         return;
     const int64_t used = w->foreign[s->to] + sim_disk_used(w->s, s->to) +
                          balancing_replica_bytes(w, &s->old, s->old.state.leader);

@@ -223,6 +223,8 @@ def check_web_neighbour(directory, size, attacks, thorough=False):
     cluster = start_cluster(directory, size, 256 << 20, size)
     server = start_sql_server(cluster)
     neighbour = WebNeighbour(cluster, server, [Neighbour(cluster)] if thorough else [])
+    for other in neighbour.others:
+        other.check_works()  # from then on the coordinators are ready, which the tenant expects
     tenant = Tenant(cluster.nodes, size, random.Random(1), thorough)
     tenant.web = WebUser(USER, cluster.nodes[-1], server)
     withstand(neighbour, tenant, attacks)

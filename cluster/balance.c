@@ -16,6 +16,14 @@ static const struct tolerance AT_REST = {.percent = 10,
 static const struct tolerance UNDER_WAY = {
     .percent = 5, .bytes = 128 << 20, .bytes_per_s = NEGLIGIBLE_BYTES_PER_S, .chance = {[BYTES] = 0.1}};
 
+/* When the traffic has just become known, a gap may lie just below the tolerance, and the noise of some later day would move replicas. */
+static const struct tolerance *choose_traffic_tolerance(const struct draft *d)
+{
+    static const struct tolerance FIRST_LOOK = {.percent = 6, .bytes_per_s = 3 * NEGLIGIBLE_BYTES_PER_S / 2};
+
+    return traffic_is_newly_known(d) ? &FIRST_LOOK : &AT_REST;
+}
+
 const char *balance_reason_text(enum balance_reason reason)
 {
     static const char *const TEXTS[BALANCE_REASONS] = {
@@ -174,7 +182,7 @@ static void even_out_replicas(struct draft *d, bool is_under_way)
 {
     const int before = d->moves.n;
 
-    if (is_under_way || traffic_is_uneven(d, &AT_REST) || share_is_uneven(d, &AT_REST)) {
+    if (is_under_way || traffic_is_uneven(d, choose_traffic_tolerance(d)) || share_is_uneven(d, &AT_REST)) {
         spread_topics(d, &UNDER_WAY);
         (void)traffic_move_replicas(d, &UNDER_WAY);
         (void)share_even_out(d, &UNDER_WAY);
@@ -192,7 +200,8 @@ static void even_out_leaders(struct draft *d, struct slice rack, bool is_under_w
     for (struct planned *p = d->parts; p < d->parts + d->n_parts; p++)
         if (p->topic->is_copied)
             p->freedom = FOR_NO_GOAL;
-    const struct tolerance *tolerance = is_under_way || leaders_are_uneven(d, &AT_REST) ? &UNDER_WAY : NULL;
+    const struct tolerance *tolerance =
+        is_under_way || leaders_are_uneven(d, choose_traffic_tolerance(d)) ? &UNDER_WAY : NULL;
 
     (void)leaders_even_out(d, tolerance, d->moves.n == 0);
     if (tolerance && d->moves.n == 0 && d->view->moving == 0 && traffic_move_leaders(d, tolerance))

@@ -309,15 +309,12 @@ bool draft_has_slack(const struct draft *d, const struct tolerance *t, const str
     return rise <= 0;
 }
 
-/* A copy just for the sake of its topic may widen a gap in bytes by little. Otherwise a cluster that is even would copy much. */
 bool draft_spares_other_goals(const struct draft *d, const struct tolerance *t, const struct planned *p,
                               const struct candidate *from, const struct candidate *to,
                               enum balance_reason reason)
 {
-    const struct tolerance of_bytes = {.percent = 1, .bytes = t->bytes};
-
-    if (reason == BALANCE_SPREAD && (!draft_has_slack(d, t, from, to, REPLICAS, 1) ||
-                                     !draft_has_slack(d, &of_bytes, from, to, BYTES, p->weight)))
+    if (reason == BALANCE_SPREAD &&
+        (!draft_has_slack(d, t, from, to, REPLICAS, 1) || !draft_has_slack(d, t, from, to, BYTES, p->weight)))
         return false;
     return (reason != BALANCE_SPREAD && reason != BALANCE_SHARE) ||
            draft_has_slack(d, t, from, to, RECEIVED, p->traffic);

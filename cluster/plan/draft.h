@@ -189,7 +189,8 @@ void mend_full_disks(struct draft *d, bool is_under_way);
 void spread_topics(struct draft *d, const struct tolerance *tolerance);
 
 /* The functions that change the draft return false if nothing has changed. Otherwise another call may find more. */
-bool traffic_is_known(const struct draft *d); /* most of it is an average over a whole window */
+bool traffic_is_known(const struct draft *d);       /* most of it is an average over a whole window */
+bool traffic_is_newly_known(const struct draft *d); /* for less than a sixth of a window */
 bool traffic_is_uneven(const struct draft *d, const struct tolerance *tolerance);
 bool traffic_move_replicas(struct draft *d, const struct tolerance *tolerance);
 bool traffic_move_leaders(struct draft *d, const struct tolerance *tolerance);

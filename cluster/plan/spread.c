@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+enum { SMALL_FRACTION = 4 /* of the mean size of a replica */, SMALL_BYTES = 16 << 20 };
 enum { GAP_FRACTION = 10 }; /* of a broker's share of a topic: so many replicas more or fewer don't matter */
 
 struct spreading {
@@ -26,6 +27,18 @@ static bool is_fuller(const struct spreading *s, const struct candidate *x, cons
     return more ? more > 0 : x->load[REPLICAS] > y->load[REPLICAS];
 }
 
+/* A large replica moves for its topic only where bytes have to move anyway. Otherwise a cluster that is even would copy much. */
+static bool is_worth_its_bytes(const struct spreading *s, const struct planned *p,
+                               const struct candidate *from, const struct candidate *to)
+{
+    const int64_t *mean = s->d->mean, giver = from->load[BYTES], taker = to->load[BYTES];
+
+    if (p->weight <= MAX(mean[BYTES] / mean[REPLICAS] / SMALL_FRACTION, SMALL_BYTES))
+        return true;
+    return giver > mean[BYTES] && taker < mean[BYTES] &&
+           giver - taker > draft_tolerated_gap(s->d, s->tolerance, BYTES);
+}
+
 static void give_away(struct spreading *s, struct planned *p, int at)
 {
     const struct candidate *from = p->v[at].on;
@@ -33,7 +46,8 @@ static void give_away(struct spreading *s, struct planned *p, int at)
 
     for (struct candidate *c = s->d->candidates; c < s->d->candidates + s->d->n_candidates; c++)
         if (c->is_usable && s->counts[from->index] - s->counts[c->index] > s->tolerated &&
-            (!best || is_fuller(s, best, c)) && draft_may_even_out(p, at, c) &&
+            (!best || is_fuller(s, best, c)) && is_worth_its_bytes(s, p, from, c) &&
+            draft_may_even_out(p, at, c) &&
             draft_spares_other_goals(s->d, s->tolerance, p, from, c, BALANCE_SPREAD))
             best = c;
     if (best)

@@ -21,15 +21,25 @@ static bool is_measured(const struct planned *p)
     return p->seen->traffic.measured >= VIEW_WHOLE_WINDOW;
 }
 
-bool traffic_is_known(const struct draft *d)
+static bool is_most_measured(const struct draft *d, int32_t thousandths)
 {
     double all = 0, measured = 0;
 
     for (const struct planned *p = d->parts; p < d->parts + d->n_parts; p++) {
         all += (double)p->traffic;
-        measured += is_measured(p) ? (double)p->traffic : 0;
+        measured += p->seen->traffic.measured >= thousandths ? (double)p->traffic : 0;
     }
     return 100 * measured >= MEASURED_PERCENT * all;
+}
+
+bool traffic_is_known(const struct draft *d)
+{
+    return is_most_measured(d, VIEW_WHOLE_WINDOW);
+}
+
+bool traffic_is_newly_known(const struct draft *d)
+{
+    return traffic_is_known(d) && !is_most_measured(d, VIEW_WHOLE_WINDOW * 7 / 6);
 }
 
 /* The partitions that may change for their traffic. */

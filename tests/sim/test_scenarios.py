@@ -121,7 +121,8 @@ def test_a_month_of_the_backup():
 
 @pytest.mark.soak
 def test_balancing_comes_to_rest():
-    """The planner's goals don't take turns for ever in any of 20,000 random clusters."""
+    """The planner's goals don't take turns for ever in any of 20,000 random clusters, and 60 large ones are quiet after their first day."""
+    run(BIN / "unit", "balance_traffic/", timeout=None, env={**os.environ, "FULL_SIZE": "1"})
     run(BIN / "unit", "balance/random_clusters_come_to_rest", timeout=None, env={**os.environ, "FULL_SIZE": "1"})
 
 

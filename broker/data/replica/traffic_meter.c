@@ -17,7 +17,7 @@ void traffic_meter_advance(struct traffic_meter *m, int64_t now_ms, int64_t wind
     const int64_t step_ms = window_ms / TRAFFIC_STEPS;
 
     if (m->n == 0 || m->window_ms != window_ms) {
-        *m = (struct traffic_meter){.window_ms = window_ms, .sampled_ms = now_ms};
+        *m = (struct traffic_meter){.window_ms = window_ms, .began_ms = now_ms, .sampled_ms = now_ms};
         add_sample(m, size);
     }
     if (now_ms - m->sampled_ms < step_ms)
@@ -36,12 +36,11 @@ struct traffic traffic_meter_read(const struct traffic_meter *m, int64_t now_ms)
     const struct traffic_sample *oldest = &m->v[0], *newest = &m->v[m->n - 1];
     const bool is_full = m->n > TRAFFIC_STEPS;
     const int64_t bytes = (is_full ? newest->received : m->received) - oldest->received;
-    const int64_t ms =
-        is_full ? m->window_ms : (m->n - 1) * (m->window_ms / TRAFFIC_STEPS) + now_ms - m->sampled_ms;
+    const int64_t ms = is_full ? m->window_ms : now_ms - m->began_ms;
     const double seconds = (double)MAX(ms, m->window_ms / SHORTEST_FRACTION) / 1000;
 
-    return (struct traffic){.bytes_per_s = (int64_t)((double)bytes / seconds),
-                            .growth =
-                                m->n > 1 ? (newest->size - oldest->size) * TRAFFIC_STEPS / (m->n - 1) : 0,
-                            .measured = (int32_t)(1000 * ms / m->window_ms)};
+    return (struct traffic){
+        .bytes_per_s = (int64_t)((double)bytes / seconds),
+        .growth = m->n > 1 ? (newest->size - oldest->size) * TRAFFIC_STEPS / (m->n - 1) : 0,
+        .measured = (int32_t)(1000 * MIN(now_ms - m->began_ms, 2 * m->window_ms) / m->window_ms)};
 }

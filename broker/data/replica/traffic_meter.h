@@ -14,6 +14,7 @@ enum { TRAFFIC_STEPS = 6 };
 struct traffic_meter {
     int64_t received; /* bytes in all; the owner adds to it */
     int64_t window_ms;
+    int64_t began_ms;
     int64_t sampled_ms; /* when the newest sample was due */
     int n;              /* 0: the measurement hasn't begun */
     struct traffic_sample {
@@ -24,7 +25,7 @@ struct traffic_meter {
 struct traffic {
     int64_t bytes_per_s;
     int64_t growth;   /* of the log in a whole window; may be negative. 0 for the first sixth of a window */
-    int32_t measured; /* how much of a window the figures cover, in thousandths */
+    int32_t measured; /* for how long the meter has run, in thousandths of a window; at most two windows */
 };
 
 /* Call it before each change of `received`, and before traffic_meter_read(). The first call begins the measurement, and so does a call

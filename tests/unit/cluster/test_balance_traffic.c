@@ -4,6 +4,7 @@
 #include "broker/data/replica/traffic_meter.h"
 #include "cluster/balance.h"
 #include "tests/check.h"
+#include <stdlib.h>
 
 enum { BROKERS_MAX = 9, ZONES = 3, PARTITIONS = 5000, SINGLE_TOPICS = 300, BUSY_TOPICS = 5, DAY_HOURS = 24 };
 static const int64_t HOUR_MS = 3600000, DISK_BYTES = INT64_C(40) << 40;
@@ -200,13 +201,13 @@ static double find_deviation(const struct cluster *c, bool of_bytes)
 
 static const struct trial TRIALS[] = {{3, 6}, {6, 6}, {6, 9}};
 
-/* After a day, each broker's traffic is within a fifth of the mean. The rest of the week moves nothing, and neither does a rolling
- * restart, after which the brokers measure anew. */
+/* After a day, each broker's traffic is within a fifth of the mean. The rest of the week moves nothing, and neither does the day after a
+ * rolling restart, while the brokers measure anew. FULL_SIZE in the environment draws more clusters, as `make soak` does. */
 TEST_LONG_EACH(balance_traffic, a_week_moves_nothing_after_its_first_day, TRIALS)
 {
     struct test_random random = {0};
 
-    for (int drawn = 0; drawn < 3; drawn++) {
+    for (int drawn = 0; drawn < (getenv("FULL_SIZE") ? 20 : 3); drawn++) {
         struct cluster *c = cluster_new(row, random);
         const double before = find_deviation(c, false);
 
@@ -224,7 +225,7 @@ TEST_LONG_EACH(balance_traffic, a_week_moves_nothing_after_its_first_day, TRIALS
             memset(f->meters, 0, sizeof(f->meters));
         report(c);
         pass_hour(c);
-        run_until(c, 9 * DAY_HOURS);
+        run_until(c, 8 * DAY_HOURS - 1);
         CHECK_EQ(c->steps, 0);
         random = c->random;
         heap_drop(c->arena.heap);

@@ -19,7 +19,7 @@ TEST(traffic_meter, a_daily_peak_does_not_show)
     for (int hour = 0; hour < 100; hour++) {
         const struct traffic t = receive(&m, hour * HOUR_MS, hour % 24 == 13 ? 86400000 : 0);
 
-        CHECK_EQ(t.measured, hour < 24 ? hour * 1000 / 24 : 1000);
+        CHECK_EQ(t.measured, hour < 48 ? hour * 1000 / 24 : 2000);
         CHECK(hour < 24 || (t.bytes_per_s == 1000 && t.growth == 86400000));
     }
 }
@@ -49,7 +49,7 @@ TEST(traffic_meter, old_traffic_is_forgotten)
 
     (void)receive(&m, 0, 600000);
     const struct traffic t = receive(&m, 365 * DAY_MS, 0);
-    CHECK(t.bytes_per_s == 0 && t.growth == 0 && t.measured == 1000);
+    CHECK(t.bytes_per_s == 0 && t.growth == 0 && t.measured == 2000);
     traffic_meter_advance(&m, 365 * DAY_MS, 7 * DAY_MS, 0);
     CHECK_EQ(traffic_meter_read(&m, 365 * DAY_MS).measured, 0);
 }

@@ -594,7 +594,8 @@ static void on_new_image(struct image_slot *slot, const struct published *old, c
     const struct image_broker *self = image_broker(now->image, m->node->id);
 
     m->net.image = now->image;
-    m->has_caught_up &= self && !self->reg.fenced;
+    /* A broker that was paused may be fenced and unfenced between two images. The two then don't share its entry. */
+    m->has_caught_up &= old && self && self == image_broker(old->image, m->node->id) && !self->reg.fenced;
     if (!old)
         health_update(&m->health, now->image, io_wall_ms(m->node->io));
     else if (list_empty(&m->recount.link) && !m->stopping)

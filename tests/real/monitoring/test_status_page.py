@@ -122,7 +122,7 @@ def test_a_restarted_broker_is_ready_when_it_has_caught_up(tmp_path):
         producer.produce("behind", bytes(500_000))
     assert producer.flush(LIMIT) == 0
     restarted.resume()
-    until("it has to catch up again", lambda: readiness(restarted).startswith("503 This broker is catching up"))
+    until("it has to catch up again", lambda: readiness(restarted).startswith("503 This broker is catching up"), state=lambda: readiness(restarted))
 
 
 @pytest.mark.parametrize("voters", ["fixed", pytest.param("dynamic", marks=pytest.mark.soak)])

@@ -188,6 +188,15 @@ bool meta_live_begin(struct meta_live *l, struct tool *t, const char *at, struct
     return p != NULL;
 }
 
+/* The command may have --bootstrap-server too, for other requests. */
+static bool open_at_controllers(struct tool *t)
+{
+    if (tool_read_client_options(t, "bootstrap-controller") && !session_open(t))
+        tool_usage(t, "--bootstrap-controller takes host:port, or several separated by commas, not \"%s\"",
+                   t->options.bootstrap);
+    return !t->ended;
+}
+
 /* Brokers don't serve the metadata log, but they know the voters' addresses. */
 static bool move_to_controllers(struct tool *t)
 {
@@ -215,7 +224,8 @@ bool meta_live_open(struct tool *t, struct meta_location *out)
 {
     struct meta_live *l = arena_alloc(&t->arena, sizeof(*l));
 
-    if (!session_begin(t) || (!flag_given(&t->flags, "bootstrap-controller") && !move_to_controllers(t)))
+    if (flag_given(&t->flags, "bootstrap-controller") ? !open_at_controllers(t)
+                                                      : !session_begin(t) || !move_to_controllers(t))
         return false;
     if (!meta_live_begin(l, t, t->options.bootstrap, out))
         tool_fail(t, "%s", l->why);

@@ -45,7 +45,6 @@ METRICS_PORT = 9404
 
 SETTINGS = [
     *(setting.partition("=")[0] for setting in weir_program.settings),  # without the other tests' longer timeouts
-    "num.serving.threads=16",  # as on a machine with 32 cores
     "min.insync.replicas=2", "group.initial.rebalance.delay.ms=0",
     f"offsets.topic.num.partitions={PARTITIONS}", "transaction.state.log.num.partitions=1",
     # What takes minutes or days by default happens within seconds.
@@ -74,6 +73,9 @@ class World:
             node.data = self.disks[node].top.path / "data"
             use_own_boot_id(node)
         self.cluster.node(2).settings.append(f"metadata.log.dir={self.cluster.node(2).dir}/metadata")  # the others have a single disk
+        # 16 loops are those of a machine with 32 cores. Their memory takes ten minutes to level off, so the node that is measured has two.
+        for node in self.cluster.nodes:
+            node.settings.append(f"num.serving.threads={2 if node is self.survivor else 16}")
         self.survivor.settings.append(f"metrics.listener={self.survivor.host}:{METRICS_PORT}")
         stack.push(self._keep_files_after_a_failure)
         self.workload = Workload(self.cluster.start())

@@ -11,8 +11,8 @@ from measure import Machine
 from sites import three_nodes
 
 WARM_UP_TURN_S = 5
-WARM_UP_LIMIT_S = 600
-PRIMER_LIMIT_S = 180
+WARM_UP_LIMIT_S = 240
+PRIMER_LIMIT_S = 90
 AFTER_PAUSE_S = 0.5
 COMPILERS_NICE = -10
 

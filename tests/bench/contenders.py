@@ -62,29 +62,35 @@ class Contender:
     """One system with one site. It has a process of its own, so that the site may move into a private network."""
 
     def __init__(self, name, program, rows, scale):
-        self.name, self.rows, self.scale = name, rows, scale
+        self.name, self.rows, self.scale, self.paused = name, rows, scale, []
         self.pipe, theirs = multiprocessing.Pipe()
         self.process = multiprocessing.get_context("fork").Process(target=serve, args=(theirs, name, program, rows, scale))
         self.process.start()
         theirs.close()
 
-    def _signal_jvms(self, number):
-        for pid in jvms_below(self.process.pid):
-            os.kill(pid, number)
+    def _pause_jvms(self):
+        """A JVM that the row has paused itself must stay so, or it would work while it isn't measured."""
+        self.paused = [pid for pid in jvms_below(self.process.pid) if "\nState:\tT" not in Path(f"/proc/{pid}/status").read_text()]
+        for pid in self.paused:
+            os.kill(pid, signal.SIGSTOP)
+
+    def _resume_jvms(self):
+        while self.paused:
+            os.kill(self.paused.pop(), signal.SIGCONT)
 
     def ask(self, row, message):
         seconds = (frame.WARM_UP_LIMIT_S + frame.PRIMER_LIMIT_S) * self.scale ** 2 + 2 * row.seconds * self.scale + HANGS_AFTER_S
-        self._signal_jvms(signal.SIGCONT)
+        self._resume_jvms()
         self.pipe.send(message)
         if not self.pipe.poll(seconds):
             raise RowFailed(f"FAILED: {row.name} of {self.name} hasn't ended after {seconds:.0f} s")
         if isinstance(answer := self.pipe.recv(), RowFailed):
             raise answer
-        self._signal_jvms(signal.SIGSTOP)
+        self._pause_jvms()
         return answer
 
     def close(self):
-        self._signal_jvms(signal.SIGCONT)
+        self._resume_jvms()
         self.process.terminate()  # not kill(): it has to stop its nodes
         self.process.join()
         shutil.rmtree(systems.DATA / self.name, ignore_errors=True)

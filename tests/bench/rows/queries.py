@@ -301,7 +301,7 @@ def first_pull(site):
 
 
 def row(name, what, work, *figures):
-    return Row(name, what, work, list(figures), site=one_node, seconds=SECONDS, cost=None, systems=("weir",), published=False)
+    return Row(name, what, work, list(figures), site=one_node, seconds=SECONDS, turns=3, cost=None, systems=("weir",), published=False)
 
 
 ROWS = [

@@ -16,7 +16,7 @@ import systems
 import frame
 from harness import cleanup
 
-HANGS_AFTER_S = 180  # beyond the time that a step should take
+HANGS_AFTER_S = 900  # beyond the time that a step should take. Kafka Streams needs ten minutes to learn 10 million keys
 
 
 class RowFailed(Exception):

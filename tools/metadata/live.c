@@ -224,8 +224,8 @@ bool meta_live_open(struct tool *t, struct meta_location *out)
 {
     struct meta_live *l = arena_alloc(&t->arena, sizeof(*l));
 
-    if (flag_given(&t->flags, "bootstrap-controller") ? !open_at_controllers(t)
-                                                      : !session_begin(t) || !move_to_controllers(t))
+    if (flag_text(&t->flags, "bootstrap-controller") ? !open_at_controllers(t)
+                                                     : !session_begin(t) || !move_to_controllers(t))
         return false;
     if (!meta_live_begin(l, t, t->options.bootstrap, out))
         tool_fail(t, "%s", l->why);

@@ -595,7 +595,8 @@ static bool has_enough_racks(int racks, int n, int needed)
     return n - (n + racks - 1) / racks >= needed;
 }
 
-/* What more racks would have to mend is only a note: the operator may have chosen to run in two. */
+/* Warns if the loss of one rack would stop the quorum or a partition. If no placement could prevent that, as with two racks and three
+ * voters, it gives a note instead of a warning: the operator may have chosen so few racks. */
 static void racks_check(struct examination *x)
 {
     const struct view *v = x->view;

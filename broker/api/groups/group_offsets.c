@@ -163,11 +163,11 @@ void offset_commit(struct request *r)
 /* The transaction coordinator must know that the transaction writes to the group's partition, because it ends the transaction only in
  * partitions that it knows. So the call takes a detour on its serving loop:
  *
- *     partition_verify() ─► transaction_check_start() ─► transaction coordinator ─► coordinator_call_decide() */
+ *     transaction_gate_enter() ─► transaction_check_start() ─► transaction coordinator ─► coordinator_call_decide() */
 struct commit_transaction {
     struct coordinator_call *call;
     struct step_producer producer;
-    struct verification_wait verify;
+    struct transaction_gate_wait verify;
     struct transaction_check check;
     struct transaction_check_partition partition;
 };
@@ -190,7 +190,7 @@ static enum err to_group_error(enum err err)
     }
 }
 
-static void on_transaction_verified(struct verification_wait *w, enum err err)
+static void on_transaction_verified(struct transaction_gate_wait *w, enum err err)
 {
     struct coordinator_call *call = container_of(w, struct commit_transaction, verify)->call;
 
@@ -216,10 +216,10 @@ static void verify_transaction(struct coordinator_call *call)
     t->verify.done = on_transaction_verified;
     if (err) {
         on_transaction_verified(&t->verify, err);
-    } else if (partition_verify(ps, p, &t->verify)) {
+    } else if (transaction_gate_enter(ps, p, &t->verify)) {
         shard_hold(call->shard); /* the check may end after the wait has ended */
         t->partition = (struct transaction_check_partition){
-            .topic = SLICE(group_coordinator.topic), .id = call->item.id, .verify_id = t->verify.verify_id};
+            .topic = SLICE(group_coordinator.topic), .id = call->item.id, .check_id = t->verify.check_id};
         t->check.owner = call->shard->owner;
         t->check.done = on_transaction_check_ended;
         transaction_check_start(&t->check);
@@ -242,11 +242,11 @@ static void make_commit_transactional(struct coordinator_calls *calls)
     if (!add && !config_bool(r->net->config, C_transaction_partition_verification_enable))
         return;
     calls->run = verify_transaction;
-    t->verify = (struct verification_wait){.transactional_id = in->transactional_id,
-                                           .producer_id = in->producer_id,
-                                           .producer_epoch = in->producer_epoch,
-                                           .sequence = -1,
-                                           .add = add};
+    t->verify = (struct transaction_gate_wait){.transactional_id = in->transactional_id,
+                                               .producer_id = in->producer_id,
+                                               .producer_epoch = in->producer_epoch,
+                                               .sequence = -1,
+                                               .add = add};
     t->check = (struct transaction_check){.user = request_user_hash(r),
                                           .transactional_id = in->transactional_id,
                                           .producer_id = in->producer_id,

@@ -13,7 +13,7 @@
  *  6. When all shards are back, respond_to_produce() sends the response. If a disk is behind, the connection then pauses as for a quota.
  *
  * Transactions add a detour before step 3. The first batch that a transaction writes to a partition isn't appended until the
- * transaction's coordinator has confirmed that the partition belongs to the transaction (replica/verification.h). The producer's
+ * transaction's coordinator has confirmed that the partition belongs to the transaction (replica/transaction_gate.h). The producer's
  * later batches wait behind it. */
 #include "proto/schema/Produce.h"
 #include "base/check.h"
@@ -48,7 +48,7 @@ struct produce_part {
 };
 
 struct produce_transaction {
-    struct verification_wait verify;
+    struct transaction_gate_wait verify;
     struct produce_part *part;
     struct slice topic;
 };
@@ -56,7 +56,7 @@ struct produce_transaction {
 /* The state of one shard. */
 struct produce_shard {
     struct shard *shard;
-    int pending; /* events until step 3 ends: the end of the pass, the coordinator's response, each unverified batch */
+    int pending; /* events until step 3 ends: the end of the pass, the coordinator's response, each batch at the gate */
     bool must_flush;
     size_t appended;  /* bytes */
     int32_t pause_ms; /* partition_pause_ms() */
@@ -157,11 +157,11 @@ static struct produce_transaction *transaction_new(struct request *r, struct pro
     t = arena_alloc(&r->arena, sizeof(*t));
     t->part = p;
     t->topic = arena_copy(&r->arena, topic);
-    t->verify = (struct verification_wait){.transactional_id = in->transactional_id,
-                                           .producer_id = b->producer_id,
-                                           .producer_epoch = b->producer_epoch,
-                                           .sequence = b->base_sequence,
-                                           .add = broker_adds_partitions(r)};
+    t->verify = (struct transaction_gate_wait){.transactional_id = in->transactional_id,
+                                               .producer_id = b->producer_id,
+                                               .producer_epoch = b->producer_epoch,
+                                               .sequence = b->base_sequence,
+                                               .add = broker_adds_partitions(r)};
     return t;
 }
 
@@ -549,7 +549,7 @@ static void respond_to_produce(struct scatter *sc)
         request_end_without_response(r);
 }
 
-/* ---- the detour of transactions: partition_verify() ─► transaction_check_start() ─► coordinator ─► step 3 ---- */
+/* ---- the detour of transactions: transaction_gate_enter() ─► transaction_check_start() ─► coordinator ─► step 3 ---- */
 
 static void on_verification_returned(struct transaction_check *c)
 {
@@ -590,7 +590,7 @@ static void verifications_prepare(struct request *r, struct scatter *sc)
     }
 }
 
-static void on_part_verified(struct verification_wait *w, enum err err)
+static void on_part_verified(struct transaction_gate_wait *w, enum err err)
 {
     struct produce_part *part = container_of(w, struct produce_transaction, verify)->part;
     const enum request_phase phase = part->shard->stopwatch.phase;
@@ -617,9 +617,9 @@ static void part_verify(struct shard *shard, struct produce_part *part)
     state->pending++;
     part->shard = shard;
     t->verify.done = on_part_verified;
-    if (partition_verify(ps, p, &t->verify))
+    if (transaction_gate_enter(ps, p, &t->verify))
         c->partitions[c->partitions_n++] = (struct transaction_check_partition){
-            .topic = t->topic, .id = part->item.id, .verify_id = t->verify.verify_id};
+            .topic = t->topic, .id = part->item.id, .check_id = t->verify.check_id};
 }
 
 /* Adds a shard's partitions to verify. The last shard sends all of them to the coordinator in one request. */

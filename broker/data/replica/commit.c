@@ -104,7 +104,7 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
     if (err)
         return err;
     if (!a->duplicate) {
-        verifications_appended(ps, p, a);
+        transaction_gate_appended(ps, p, a);
         move_count_traffic(p, a->bytes.len);
         p->commit.received.bytes += a->bytes.len;
         p->commit.received.records += (uint64_t)(a->last_offset - a->base_offset + 1);

@@ -117,7 +117,7 @@ static void on_loaded(struct serving_loop *owner, struct open_log *o, const stru
     move_init_partition(p);
     waits_init_partition(p);
     watchers_init_partition(p);
-    verifications_init_partition(p);
+    transaction_gate_init_partition(p);
     list_init(&p->following.link);
     table_add(ps, p);
     partition_apply_metadata(ps, p);
@@ -527,7 +527,7 @@ struct partitions *partitions_new(struct serving_loop *owner)
     waits_init(ps);
     isr_init(ps);
     leaderless_init(ps, seed);
-    verifications_init(ps, seed);
+    transaction_gate_init(ps, seed);
     ps->fetchers = fetchers_new(ps);
     ps->repairer = repairer_new(ps);
     ps->local_tiers = local_tiers_new(ps);

@@ -69,16 +69,16 @@ struct loop_isr {
     int shrinks, expansions; /* proposed since the last tick */
 };
 
-struct partition_verification {
-    /* ---- verification.c's own ---- */
+struct partition_gate {
+    /* ---- transaction_gate.c's own ---- */
     struct list producers; /* producers that begin a transaction here, oldest first */
 };
-struct loop_verification {
-    /* ---- verification.c's own ---- */
-    uint64_t seed;           /* for the hashes of transactional ids */
-    uint64_t last_verify_id; /* counts the requests to transaction coordinators */
-    struct list settled;     /* verifications that wait for no coordinator, oldest first */
-    int count;               /* verifications in all partitions of the loop */
+struct loop_gate {
+    /* ---- transaction_gate.c's own ---- */
+    uint64_t seed;          /* for the hashes of transactional ids */
+    uint64_t last_check_id; /* counts the requests to transaction coordinators */
+    struct list settled;    /* entries that wait for no coordinator, oldest first */
+    int count;              /* entries in all partitions of the loop */
 };
 
 struct partition_follower {
@@ -148,7 +148,7 @@ struct partition {
     struct partition_watchers watchers;
     struct partition_read_checks read_checks[WATCH_KINDS];
     struct partition_resignation resignation;
-    struct partition_verification verification;
+    struct partition_gate gate;
     struct partition_follower follower;
     struct partition_move move;
     struct partition_purge_wait purge_wait;
@@ -183,7 +183,7 @@ struct partitions {
     struct loop_read_checks read_checks;
     struct loop_isr isr;
     struct loop_leaderless leaderless;
-    struct loop_verification verification;
+    struct loop_gate gate;
     struct loop_follower follower;
     struct fetchers *fetchers;
     struct repairer *repairer;
@@ -240,7 +240,7 @@ void waits_init_partition(struct partition *p);
 void waits_isr_changed(struct partition *p); /* or min.insync.replicas */
 void waits_hw_rose(struct partition *p);
 void waits_follower_fetched(struct partition *p);
-void waits_end(struct partition *p, enum err err); /* also ends waits for a verification */
+void waits_end(struct partition *p, enum err err); /* also ends the waits at the transaction gate */
 void waits_stop(struct partitions *ps);
 
 /* watchers.c */
@@ -269,13 +269,13 @@ void leaderless_check(struct partitions *ps, const struct image_topic *topic,
 void leaderless_stop(struct partitions *ps);
 void leaderless_drop(struct partitions *ps);
 
-/* verification.c */
-void verifications_init(struct partitions *ps, uint64_t seed);
-void verifications_init_partition(struct partition *p);
-void verifications_appended(struct partitions *ps, struct partition *p, const struct log_append *a);
+/* transaction_gate.c */
+void transaction_gate_init(struct partitions *ps, uint64_t seed);
+void transaction_gate_init_partition(struct partition *p);
+void transaction_gate_appended(struct partitions *ps, struct partition *p, const struct log_append *a);
 /* Call it in a new leader epoch, and when the partition is unloaded. */
-void verifications_end(struct partition *p, enum err err);
-int verifications_count(const struct partitions *ps);
+void transaction_gate_end(struct partition *p, enum err err);
+int transaction_gate_count(const struct partitions *ps);
 
 /* purge_wait.c */
 struct slowest_copy partition_slowest_copy(const struct partition *p);

@@ -121,7 +121,7 @@ void waits_init_partition(struct partition *p)
 
 void waits_end(struct partition *p, enum err err)
 {
-    verifications_end(p, err); /* first: its requests may begin to wait for the high watermark */
+    transaction_gate_end(p, err); /* first: its requests may begin to wait for the high watermark */
     while (!list_empty(&p->waits.for_hw))
         wait_end(list_first(&p->waits.for_hw, struct hw_wait, link), err);
     while (!list_empty(&p->waits.for_deletion))

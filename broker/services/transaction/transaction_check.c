@@ -30,7 +30,7 @@ static void on_check_completed(struct msg *msg)
 
     for (int32_t i = 0; i < c->partitions_n; i++) {
         const struct transaction_check_partition *p = &c->partitions[i];
-        partition_verified(c->owner->partitions, &p->id, p->verify_id, p->err);
+        transaction_gate_on_checked(c->owner->partitions, &p->id, p->check_id, p->err);
     }
     c->done(c); /* may free c */
 }

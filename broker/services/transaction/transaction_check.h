@@ -2,8 +2,8 @@
  * transaction.version 1 add partitions to the transaction themselves, so the coordinator only verifies
  * them. For clients of version 2 the coordinator adds them.
  *
- *     partition_verify() ─► transaction_check_start() ─► AddPartitionsToTxn ─► coordinator
- *     done() ◄─ partition_verified() ◄────────────────── response ◄────────────────┘
+ *     transaction_gate_enter() ─► transaction_check_start() ─► AddPartitionsToTxn ─► coordinator
+ *     done() ◄─ transaction_gate_on_checked() ◄────────────── response ◄──────────────────┘
  *
  * The coordinator is the leader of the transactional id's partition of __transaction_state. If the producer's
  * last transaction is still ending, the coordinator waits for that. It returns CONCURRENT_TRANSACTIONS if
@@ -13,15 +13,15 @@
  *
  * Loop:   the serving loop of the partitions. The loop of a chain's first check sends the request, on its own connection.
  * Memory: a check is lent until `done`, with all that it points to.
- * Order:  `done` runs once for each check, after partition_verified() has got the result for each of its
+ * Order:  `done` runs once for each check, after transaction_gate_on_checked() has got the result for each of its
  *         partitions. It never runs inside transaction_check_start().
- * Errors: partition_verified() gets the coordinator's error for the partition. All partitions get the same
+ * Errors: transaction_gate_on_checked() gets the coordinator's error for the partition. All partitions get the same
  *         error if the whole request failed: E_COORDINATOR_NOT_AVAILABLE (there is no coordinator),
  *         E_NETWORK_EXCEPTION (no response), E_NOT_COORDINATOR, E_COORDINATOR_LOAD_IN_PROGRESS. For a fenced
  *         producer the error is E_INVALID_PRODUCER_EPOCH. Clients don't expect all of these: the caller
  *         translates them as Kafka does for its API. */
 #pragma once
-#include "broker/data/replica/verification.h"
+#include "broker/data/replica/transaction_gate.h"
 #include "broker/peer/sender.h"
 #include "proto/schema/AddPartitionsToTxn.h"
 
@@ -30,8 +30,8 @@ struct AddPartitionsToTxnResponse;
 struct transaction_check_partition {
     struct slice topic;
     struct partition_id id;
-    uint64_t verify_id; /* as partition_verify() has set it */
-    enum err err;       /* the result */
+    uint64_t check_id; /* as transaction_gate_enter() has set it */
+    enum err err;      /* the result */
 };
 
 struct transaction_check {

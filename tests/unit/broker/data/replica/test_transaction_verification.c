@@ -1,6 +1,6 @@
 /* A partition accepts transactional records only after the coordinator has confirmed that the partition is in the transaction. */
 #include "broker/data/replica/partitions_internal.h"
-#include "broker/data/replica/verification.h"
+#include "broker/data/replica/transaction_gate.h"
 #include "broker/services/transaction/transaction_check.h"
 #include "proto/schema/AddPartitionsToTxn.h"
 #include "proto/schema/CreateTopics.h"
@@ -187,7 +187,7 @@ TEST(verification, can_be_turned_off_for_version_1)
 /* ---- the partition alone: the test plays the coordinator ---- */
 
 struct at_partition {
-    struct verification_wait wait;
+    struct transaction_gate_wait wait;
     struct node_world *w;
     struct uuid topic;
     enum { VERIFY, RESPOND } what;
@@ -199,7 +199,7 @@ struct at_partition {
     bool done;
 };
 
-static void wait_ended(struct verification_wait *w, enum err err)
+static void wait_ended(struct transaction_gate_wait *w, enum err err)
 {
     struct at_partition *a = container_of(w, struct at_partition, wait);
 
@@ -217,10 +217,10 @@ static void disk_run(struct msg *msg)
     a->topic = topic->id;
     CHECK_OK(partition_find(owner->partitions, &(struct partition_id){topic->id, 0}, &p));
     if (a->what == VERIFY)
-        a->must_ask = partition_verify(owner->partitions, p, &a->wait);
+        a->must_ask = transaction_gate_enter(owner->partitions, p, &a->wait);
     else
-        partition_verified(owner->partitions, &(struct partition_id){topic->id, 0}, a->wait.verify_id,
-                           a->verdict);
+        transaction_gate_on_checked(owner->partitions, &(struct partition_id){topic->id, 0}, a->wait.check_id,
+                                    a->verdict);
     a->done = true;
 }
 
@@ -396,14 +396,14 @@ static void invent_producers(struct msg *msg)
     struct partitions *ps = a->w->whole->node->serving->v[0]->partitions;
     struct partition *p = partition_find_loaded(ps, &(struct partition_id){a->topic, 0});
 
-    for (int i = 0; i < VERIFICATIONS_MAX + 100; i++) {
+    for (int i = 0; i < GATE_ENTRIES_MAX + 100; i++) {
         struct at_partition one = {.wait = {.producer_id = 100 + i, .done = wait_ended}};
 
-        CHECK(partition_verify(ps, p, &one.wait));
-        partition_verified(ps, &(struct partition_id){a->topic, 0}, one.wait.verify_id,
-                           E_INVALID_PRODUCER_ID_MAPPING);
+        CHECK(transaction_gate_enter(ps, p, &one.wait));
+        transaction_gate_on_checked(ps, &(struct partition_id){a->topic, 0}, one.wait.check_id,
+                                    E_INVALID_PRODUCER_ID_MAPPING);
     }
-    CHECK(verifications_count(ps) <= VERIFICATIONS_MAX);
+    CHECK(transaction_gate_count(ps) <= GATE_ENTRIES_MAX);
     a->done = true;
 }
 
@@ -437,7 +437,7 @@ static void late_wait_ended(struct hw_wait *w, enum err err)
 }
 
 /* Begins to wait for the high watermark, like a Produce request whose other batches were appended. */
-static void late_wait_begin(struct verification_wait *v, enum err err)
+static void late_wait_begin(struct transaction_gate_wait *v, enum err err)
 {
     struct late_wait *l = container_of(v, struct late_wait, at.wait);
     struct serving_loop *owner = l->at.w->whole->node->serving->v[0];

@@ -1,14 +1,14 @@
-#include "broker/data/replica/verification.h"
+#include "broker/data/replica/transaction_gate.h"
 #include "broker/data/replica/partitions_internal.h"
 
 /* Clients retry a failed batch within seconds. After this time the producer has given it up, and its later
  * batches are accepted. */
 #define REMEMBERED_NS (10 * NS_PER_S)
 
-enum { FEW_VERIFICATIONS = 8 }; /* of a partition */
+enum { FEW_ENTRIES = 8 }; /* of a partition */
 
 /* A producer that begins to write to the partition in a transaction. */
-struct verification {
+struct gate_entry {
     struct list link;    /* in the partition's list */
     struct list settled; /* in the loop's list, unless a request is pending */
     struct partitions *ps;
@@ -18,52 +18,52 @@ struct verification {
     bool add;
     int32_t first_sequence; /* the lowest sequence seen; that batch must be appended first */
     int64_t settled_ns;
-    uint64_t verify_id; /* identifies the pending request to the coordinator; 0: none */
-    struct list waits;  /* struct verification_wait.link, in order; only while a request is pending */
+    uint64_t check_id; /* identifies the pending request to the coordinator; 0: none */
+    struct list waits; /* struct transaction_gate_wait.link, in order; only while a request is pending */
 };
 
-void verifications_init(struct partitions *ps, uint64_t seed)
+void transaction_gate_init(struct partitions *ps, uint64_t seed)
 {
-    list_init(&ps->verification.settled);
-    ps->verification.seed = seed;
+    list_init(&ps->gate.settled);
+    ps->gate.seed = seed;
 }
 
-void verifications_init_partition(struct partition *p)
+void transaction_gate_init_partition(struct partition *p)
 {
-    list_init(&p->verification.producers);
+    list_init(&p->gate.producers);
 }
 
-int verifications_count(const struct partitions *ps)
+int transaction_gate_count(const struct partitions *ps)
 {
-    return ps->verification.count;
+    return ps->gate.count;
 }
 
-static void verification_end(struct verification *v, enum err err)
+static void entry_end(struct gate_entry *v, enum err err)
 {
     struct list waits;
 
-    ASSERT(v->ps->verification.count > 0 && (v->verify_id || list_empty(&v->waits)));
+    ASSERT(v->ps->gate.count > 0 && (v->check_id || list_empty(&v->waits)));
     list_init(&waits);
     list_take(&waits, &v->waits);
     list_remove(&v->link);
     list_remove(&v->settled);
-    v->ps->verification.count--;
+    v->ps->gate.count--;
     heap_free(v->ps->heap, v);
     while (!list_empty(&waits)) {
-        struct verification_wait *w = list_first(&waits, struct verification_wait, link);
+        struct transaction_gate_wait *w = list_first(&waits, struct transaction_gate_wait, link);
 
         list_remove(&w->link);
         w->done(w, err); /* may free w */
     }
 }
 
-void verifications_end(struct partition *p, enum err err)
+void transaction_gate_end(struct partition *p, enum err err)
 {
-    while (!list_empty(&p->verification.producers))
-        verification_end(list_first(&p->verification.producers, struct verification, link), err);
+    while (!list_empty(&p->gate.producers))
+        entry_end(list_first(&p->gate.producers, struct gate_entry, link), err);
 }
 
-static bool has_open_transaction(const struct partition *p, const struct verification_wait *w)
+static bool has_open_transaction(const struct partition *p, const struct transaction_gate_wait *w)
 {
     const struct producer *r = producers_get(log_producers(p->log), w->producer_id);
 
@@ -72,31 +72,31 @@ static bool has_open_transaction(const struct partition *p, const struct verific
 
 static void forget_expired(struct partitions *ps)
 {
-    struct verification *v;
+    struct gate_entry *v;
 
-    while ((v = list_first(&ps->verification.settled, struct verification, settled)) &&
+    while ((v = list_first(&ps->gate.settled, struct gate_entry, settled)) &&
            loop_now(ps->owner->loop) - v->settled_ns > REMEMBERED_NS)
-        verification_end(v, E_OK);
+        entry_end(v, E_OK);
 }
 
-static struct verification *find_or_add_verification(struct partitions *ps, struct partition *p,
-                                                     const struct verification_wait *w)
+static struct gate_entry *find_or_add_entry(struct partitions *ps, struct partition *p,
+                                            const struct transaction_gate_wait *w)
 {
-    const uint64_t hash = map_hash(ps->verification.seed, w->transactional_id);
-    struct verification *v, *oldest = NULL;
+    const uint64_t hash = map_hash(ps->gate.seed, w->transactional_id);
+    struct gate_entry *v, *oldest = NULL;
     int n_settled = 0;
 
-    list_each (it, &p->verification.producers) {
-        v = container_of(it, struct verification, link);
+    list_each (it, &p->gate.producers) {
+        v = container_of(it, struct gate_entry, link);
         if (v->transactional_id_hash == hash && v->producer_id == w->producer_id &&
             v->producer_epoch == w->producer_epoch)
             return v;
-        if (!v->verify_id && n_settled++ == 0)
+        if (!v->check_id && n_settled++ == 0)
             oldest = v;
     }
-    if (ps->verification.count >= VERIFICATIONS_MAX && n_settled >= FEW_VERIFICATIONS)
-        verification_end(oldest, E_OK);
-    ps->verification.count++;
+    if (ps->gate.count >= GATE_ENTRIES_MAX && n_settled >= FEW_ENTRIES)
+        entry_end(oldest, E_OK);
+    ps->gate.count++;
     v = heap_alloc(ps->heap, sizeof(*v));
     v->ps = ps;
     v->transactional_id_hash = hash;
@@ -105,12 +105,12 @@ static struct verification *find_or_add_verification(struct partitions *ps, stru
     v->first_sequence = w->sequence;
     list_init(&v->waits);
     list_init(&v->settled);
-    list_add(&p->verification.producers, &v->link);
+    list_add(&p->gate.producers, &v->link);
     return v;
 }
 
 /* Checks the order of the producer's batches, after the coordinator has confirmed the partition. */
-static enum err check_batch_order(const struct partition *p, const struct verification_wait *w,
+static enum err check_batch_order(const struct partition *p, const struct transaction_gate_wait *w,
                                   int32_t first_sequence)
 {
     if (has_open_transaction(p, w))
@@ -123,27 +123,28 @@ static enum err check_batch_order(const struct partition *p, const struct verifi
                : E_OK;
 }
 
-/* Offsets are verified even in an open transaction: all users share their partitions, and the log doesn't say whose a producer id is. */
-bool partition_verify(struct partitions *ps, struct partition *p, struct verification_wait *w)
+/* A commit of offsets is checked even in an open transaction. All users share the partitions of
+ * __consumer_offsets, and the log doesn't say to which user a producer id belongs. */
+bool transaction_gate_enter(struct partitions *ps, struct partition *p, struct transaction_gate_wait *w)
 {
-    struct verification *v;
+    struct gate_entry *v;
 
     if (w->sequence >= 0 && has_open_transaction(p, w)) {
         w->done(w, E_OK);
         return false;
     }
     forget_expired(ps);
-    v = find_or_add_verification(ps, p, w);
+    v = find_or_add_entry(ps, p, w);
     if (w->sequence < v->first_sequence)
         v->first_sequence = w->sequence;
-    if (v->verify_id) {
+    if (v->check_id) {
         list_add(&v->waits, &w->link);
     } else if (w->sequence > v->first_sequence) {
         w->done(w, E_NOT_ENOUGH_REPLICAS);
     } else {
         list_remove(&v->settled);
         v->add = w->add;
-        v->verify_id = w->verify_id = ++ps->verification.last_verify_id;
+        v->check_id = w->check_id = ++ps->gate.last_check_id;
         list_add(&v->waits, &w->link);
         return true;
     }
@@ -151,39 +152,39 @@ bool partition_verify(struct partitions *ps, struct partition *p, struct verific
 }
 
 /* Ends the pending request. All that is remembered of it is the sequence that must come first. */
-static void verification_settle(struct verification *v, const struct partition *p, enum err err)
+static void entry_settle(struct gate_entry *v, const struct partition *p, enum err err)
 {
     const int32_t first_sequence = v->first_sequence;
     struct list waits;
 
-    ASSERT(v->verify_id && list_empty(&v->settled));
+    ASSERT(v->check_id && list_empty(&v->settled));
     list_init(&waits);
     list_take(&waits, &v->waits);
-    v->verify_id = 0;
+    v->check_id = 0;
     v->settled_ns = loop_now(v->ps->owner->loop);
-    list_add(&v->ps->verification.settled, &v->settled);
+    list_add(&v->ps->gate.settled, &v->settled);
     if (first_sequence < 0)
-        verification_end(v, E_OK);
+        entry_end(v, E_OK);
     while (!list_empty(&waits)) {
-        struct verification_wait *w = list_first(&waits, struct verification_wait, link);
+        struct transaction_gate_wait *w = list_first(&waits, struct transaction_gate_wait, link);
 
         list_remove(&w->link);
         w->done(w, err ? err : check_batch_order(p, w, first_sequence)); /* may free v */
     }
 }
 
-void partition_verified(struct partitions *ps, const struct partition_id *id, uint64_t verify_id,
-                        enum err err)
+void transaction_gate_on_checked(struct partitions *ps, const struct partition_id *id, uint64_t check_id,
+                                 enum err err)
 {
     struct partition *p = partition_find_loaded(ps, id);
 
     if (!p)
         return;
-    list_each (it, &p->verification.producers) {
-        struct verification *v = container_of(it, struct verification, link);
+    list_each (it, &p->gate.producers) {
+        struct gate_entry *v = container_of(it, struct gate_entry, link);
 
-        if (v->verify_id == verify_id) {
-            verification_settle(v, p, err);
+        if (v->check_id == check_id) {
+            entry_settle(v, p, err);
             return;
         }
     }
@@ -191,32 +192,32 @@ void partition_verified(struct partitions *ps, const struct partition_id *id, ui
 
 /* A marker that has raised the epoch has that of the producer's next transaction, whose batches keep waiting until their partition is
  * added. Any other marker may have ended their own transaction, because a client can mix the versions. Then they must come again. */
-static void apply_marker(struct verification *v, const struct partition *p, int16_t epoch,
+static void apply_marker(struct gate_entry *v, const struct partition *p, int16_t epoch,
                          int8_t transaction_version)
 {
     const bool has_raised_epoch = transaction_version >= 2 && epoch < INT16_MAX;
 
     if (epoch > v->producer_epoch || !v->add)
-        verification_end(v, E_INVALID_TXN_STATE);
-    else if (v->verify_id && !has_raised_epoch)
-        verification_settle(v, p, E_NOT_ENOUGH_REPLICAS);
+        entry_end(v, E_INVALID_TXN_STATE);
+    else if (v->check_id && !has_raised_epoch)
+        entry_settle(v, p, E_NOT_ENOUGH_REPLICAS);
 }
 
-void verifications_appended(struct partitions *ps, struct partition *p, const struct log_append *a)
+void transaction_gate_appended(struct partitions *ps, struct partition *p, const struct log_append *a)
 {
     struct batch_view b;
 
-    if (list_empty(&p->verification.producers) || batch_head(a->bytes, &b) != E_OK)
+    if (list_empty(&p->gate.producers) || batch_head(a->bytes, &b) != E_OK)
         return;
     forget_expired(ps);
-    list_each_safe (it, &p->verification.producers) {
-        struct verification *v = container_of(it, struct verification, link);
+    list_each_safe (it, &p->gate.producers) {
+        struct gate_entry *v = container_of(it, struct gate_entry, link);
 
         if (v->producer_id != b.producer_id || v->producer_epoch > b.producer_epoch)
             continue;
         if (b.attributes & BATCH_CONTROL)
             apply_marker(v, p, b.producer_epoch, a->transaction_version);
-        else if (!v->verify_id)
-            verification_end(v, E_OK);
+        else if (!v->check_id)
+            entry_end(v, E_OK);
     }
 }

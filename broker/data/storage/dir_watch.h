@@ -1,30 +1,42 @@
-/* Finds out which log directories are full or hang, and reports each change (node/reports.h). node/health_problem.h says when a health problem ends.
+/* Finds out which log directories are full or hang, and reports each change to the controller
+ * (node/reports.h), which can then move the leaders to healthier brokers. node/health_problem.h says when
+ * such a problem counts as over. There are three problems:
  *
- * Full:    from the first write that is refused for lack of space, or from the start. It ends only when there is a margin of free space.
- * Hanging: a long job and a busy disk look like a hang from outside. So if a queue of the directory, or a serving loop, has made no progress
- *          since the last check, the pool probes the directory: it writes and syncs one block. The directory hangs if that takes
- *          log.dir.hang.timeout.ms. A disk that has no work isn't probed, and may sleep. The reads of requests are short jobs, so
- *          the directory also hangs if none of them ends in that time.
- * Blocked: a serving loop hasn't run for that time, usually because it writes to a hanging directory. That stops its partitions in all
- *          directories. So does an epoch journal that has kept replicas waiting for that time, whether it hangs or fails.
- * With a bucket, each check also notes the free space, to say how long the disks last without tiered storage.
- * Waits are counted in checks and not by the clock, so a pause of the whole process doesn't count.
+ * - Full. A directory is full from the first write that is refused for lack of space, or may be found full at
+ *   the start. The problem ends only when the disk has a margin of free space again.
+ * - Hanging. From outside, a long job or a busy disk looks like a hang. So if one of the directory's job
+ *   queues, or a serving loop, has made no progress since the last check, the thread pool probes the
+ *   directory: it writes and syncs one block. The directory hangs if the probe takes log.dir.hang.timeout.ms.
+ *   The directory also hangs if no read for a request ends in that time, because such reads are short. A disk
+ *   without work isn't probed, and may sleep.
+ * - Blocked. A serving loop hasn't run for log.dir.hang.timeout.ms, usually because it writes to a hanging
+ *   directory. That stops the loop's partitions in all directories. The broker also counts as blocked if
+ *   replicas have waited that long for the epoch journal (epoch_writer.h), whether the journal hangs or
+ *   fails.
  *
- * Loop:    the control loop. */
+ * If the cluster has a bucket, each check also notes the free space, to forecast how long the disks would
+ * last without tiered storage. Waits are measured by counting checks and not by the clock, so a pause of the
+ * whole process isn't taken for a hang.
+ *
+ * Loop: the control loop. */
 #pragma once
 #include "base/pool.h"
 #include "broker/data/storage/epoch_writer.h"
 
 struct dir_watch;
 
-/* Reports the directories that are full already. `queues` has DIR_WORK_KINDS for each directory. */
+/* Creates the watch, and reports the directories that are full already. The array `queues` has DIR_WORK_KINDS
+ * job queues for each directory. */
 struct dir_watch *dir_watch_new(struct node *node, struct loop *control, const struct log_dirs *dirs,
                                 struct pool_queue *queues, const struct epoch_writer *epoch_writer);
 void dir_watch_start(struct dir_watch *w); /* begins the periodic checks */
-/* A write to the log directory `path` has found no space. On any thread. */
+/* Notes that a write to the log directory `path` has failed for lack of space. May be called on any
+ * thread. */
 void dir_watch_note_full(struct dir_watch *w, const char *path);
-/* True if the log directory `path` is full or hangs. On any thread. */
+/* Returns true if the log directory `path` is full or hangs. May be called on any thread. */
 bool dir_watch_is_unhealthy(struct dir_watch *w, const char *path);
-bool dir_watch_is_journal_blocked(const struct dir_watch *w); /* on any thread */
-void dir_watch_stop(struct dir_watch *w, struct msg *call);   /* while the serving loops still run */
+/* Returns true if replicas have waited too long for a write of the epoch journal. May be called on any
+ * thread. */
+bool dir_watch_is_journal_blocked(const struct dir_watch *w);
+void dir_watch_stop(struct dir_watch *w, struct msg *call); /* Call it while the serving loops still run. */
 void dir_watch_drop(struct dir_watch *w);

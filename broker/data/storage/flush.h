@@ -1,31 +1,39 @@
-/* Syncs the logs of one serving loop in the pool: when a request waits for that (store_flush()), and when flush.ms has expired.
+/* Syncs the logs of one serving loop to the disk, in the thread pool. Such a sync is called a flush. A log is
+ * flushed when a request waits for that (store_flush()), and when its flush.ms has expired.
  *
- * This is a group commit for each log directory. The logs that became due during one turn of the loop share one sync, and those that become
- * due while it runs share the next one. So a slow directory delays no other.
+ * Flushes are a group commit for each log directory. The logs that became due during one turn of the loop
+ * share one flush, and the logs that become due while that flush runs share the next. Each directory has its
+ * own flushes, so a slow directory delays no other.
  *
- * Loop:   the store's.
+ * Loop:   the store's serving loop.
  * Memory: one small allocation for each call that waits.
- * Order:  after a sync, store_ops.log_synced runs before the calls are returned. */
+ * Order:  after a flush, the callback store_ops.log_synced runs before the waiting calls are completed. */
 #pragma once
 #include "broker/data/storage/store.h"
 
-/* Part of each open log. */
+/* The state of one log's flushes. Each struct open_log contains this struct. */
 struct log_flush {
     /* ---- flush.c's own ---- */
     struct flusher *flusher;
-    struct list due;        /* linked while it waits for the next sync of its directory */
-    struct list timed;      /* linked while it waits for flush.ms */
-    struct list waits;      /* struct flush_wait.link, by offset */
-    int n_files, files_dir; /* what it has added to dir_flush.n_files, and where */
-    bool running;           /* a flush includes it now */
-    bool postponed;         /* it was due while it was reserved */
+    struct list due;   /* linked while the log waits for the next flush of its directory */
+    struct list timed; /* linked while the log waits for flush.ms to expire */
+    struct list waits; /* the calls that wait for a flush (struct flush_wait.link), ordered by offset */
+    /* The open files that this log has added to dir_flush.n_files, and the directory that counts them. */
+    int n_files, files_dir;
+    bool running;   /* true while a running flush includes this log */
+    bool postponed; /* true if a flush became due while the log was reserved (jobs.h) */
 };
 
 struct flusher *flusher_new(struct store *st);
-void flusher_stop(struct flusher *f, struct msg *call); /* waits for the flushes that are due */
+/* Completes `call` when the flushes that are due have ended. */
+void flusher_stop(struct flusher *f, struct msg *call);
 void flusher_drop(struct flusher *f);
 
 void flush_init_log(struct flusher *f, struct open_log *o);
-void flush_forget(struct open_log *o);   /* returns the calls that wait */
-void flush_schedule(struct open_log *o); /* after an append, or a change of its settings */
-void flush_resume(struct open_log *o);   /* it is no longer reserved */
+/* Forgets a log that goes away, and completes the calls that wait for its flush. */
+void flush_forget(struct open_log *o);
+/* Schedules a flush if the log's settings demand one. Call it after an append, and after a change of the
+ * settings. */
+void flush_schedule(struct open_log *o);
+/* Call it when the log is no longer reserved (jobs.h), so that a postponed flush can run. */
+void flush_resume(struct open_log *o);

@@ -1,7 +1,10 @@
-/* Checks all partitions of a serving loop every log.retention.check.interval.ms: hands those with expired segments to retention.h, and
- * expires producers. It also closes unused files.
- * Loop:   the store's. The check takes short steps, and the loop's other messages run between them.
- * Memory: the check keeps only its position, so partitions may be added or removed meanwhile. */
+/* The periodic check of all partitions of one serving loop, every log.retention.check.interval.ms. The check
+ * hands the logs with expired segments to retention.h, and expires the state of idle producers. This module
+ * also closes unused files.
+ * Loop:   the store's serving loop. The check takes short steps, and the loop's other messages run between
+ *         the steps.
+ * Memory: the check keeps only its position among the partitions, so partitions may be added or removed
+ *         during a check. */
 #pragma once
 #include "broker/data/storage/store.h"
 

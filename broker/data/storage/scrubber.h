@@ -1,22 +1,28 @@
-/* Reads the logs of one serving loop to find damage (log/damage/scrub.h), one short stretch at a time. It has four queues of partitions:
+/* Finds damaged records before a client needs them: reads the logs of one serving loop in the background, one
+ * short stretch at a time, and checks the batches (log/damage/scrub.h). This is called scrubbing. The
+ * partitions wait in four queues, which are served in this order:
  *
- *     the pass   all partitions, by name, once in log.scrub.interval.ms. Pauses spread the stretches evenly over that time
- *     starts     logs whose first segments may have been removed. They go first. The scrubber reads one batch of each segment, and stops
- *                at the first segment that has more
- *     requests   those that `weir scrub` has asked for. They go second, without pauses
- *     urgent     unscanned logs (log/manifest.h), and the active segments after a crash. They go third, without pauses
+ *     starts     logs whose first segments may have been removed. The scrubber reads one batch of each
+ *                segment, and stops at the first segment that has more than that batch
+ *     requests   the partitions that `weir scrub` has asked for, without pauses
+ *     urgent     logs that were never scanned (log/manifest.h), and the active segments after a crash,
+ *                without pauses
+ *     the pass   all partitions, by name, once in log.scrub.interval.ms. Pauses spread the stretches evenly
+ *                over that time
  *
  * All loops together read at most log.scrub.io.max.bytes.per.second.
  *
- * The first log directory that works has a file weir-scrub-checkpoint-LOOP, from which the next process continues the pass. It is written
- * at most every few minutes, and Kafka ignores it. It is text:
+ * The first log directory that works has a file weir-scrub-checkpoint-LOOP, from which the next process
+ * continues the pass. The file is written at most every few minutes, and Kafka ignores it. The file is text:
  *
  *     0                                version
- *     2 1767225600000 1767139200000    the number of loops; when the last pass began; when a pass last ended, or 0
+ *     2 1767225600000 1767139200000    the number of loops; when the last pass began; when a pass last ended,
+ *                                      or 0
  *     orders-7 1470                    during a pass: the next partition and offset
  *
- * Loop:   the store's.
- * Memory: a partition is in each queue at most once. The result of a request is kept only if it has found something. */
+ * Loop:   the store's serving loop.
+ * Memory: a partition is in each queue at most once. The result of a request is kept only if the scrub has
+ *         found a problem. */
 #pragma once
 #include "broker/data/storage/store.h"
 
@@ -25,52 +31,59 @@ struct stored_partition;
 enum scrub_queue { SCRUB_PASS, SCRUB_STARTS, SCRUB_REQUESTS, SCRUB_URGENT, SCRUB_QUEUES };
 
 struct scrubber *scrubber_new(struct store *st);
-void scrubber_load(struct scrubber *sc); /* reads the file; on the control loop, before the start */
+/* Reads the file weir-scrub-checkpoint-LOOP. Call it on the control loop, before scrubber_start(). */
+void scrubber_load(struct scrubber *sc);
 void scrubber_start(struct scrubber *sc);
-void scrubber_configure(struct scrubber *sc); /* the settings may have changed */
-/* Call it when a log was loaded or has come back from a job. Its owner's log_synced() follows once it is scanned. */
+void scrubber_configure(struct scrubber *sc); /* Call it when the settings may have changed. */
+/* Queues an urgent scrub of the log if the log was never scanned, or if the last process has crashed. Call it
+ * when the log was loaded, or has come back from a job in the thread pool. Once the log is scanned, the
+ * callback store_ops.log_synced runs. */
 void scrubber_check_log(struct scrubber *sc, struct stored_partition *s, bool after_crash);
 void scrubber_forget(struct scrubber *sc, struct stored_partition *s);
 void scrubber_stop(struct scrubber *sc, struct msg *call);
 void scrubber_drop(struct scrubber *sc);
 
-/* ---- requests; the partition must be in the store (store_next()) ---- */
+/* ---- requests of `weir scrub`; the partition must be one that store_next() lists ---- */
 
-/* Forgets the partition's last result, and scrubs it soon. Does nothing if it is waiting for that already. */
+/* Scrubs the partition soon, and forgets the result of its last scrub. Does nothing if the partition already
+ * waits for a requested scrub. */
 void store_scrub(struct store *st, struct slice topic, int32_t index);
 void store_check_start(struct store *st, struct slice topic, int32_t index);
 
 struct scrub_result {
-    struct ranges damage; /* it may have been repaired since */
-    bool wrong_index;     /* it was left to log_reindex() */
-    enum err err;         /* the log couldn't be read, although its directory works */
+    struct ranges damage; /* the offsets that the scrub found damaged; they may have been repaired since */
+    bool wrong_index;     /* true if an index was wrong; rebuilding the index was left to log_reindex() */
+    enum err err;         /* not E_OK if the log couldn't be read, although its directory works */
 };
 struct scrub_status {
     bool pending;
-    bool is_start_pending; /* store_check_start() */
+    bool is_start_pending; /* true while the check that store_check_start() has asked for isn't done */
     int64_t bytes_left;
-    struct offset_range missing_start; /* log_missing_start() */
-    const struct scrub_result *result; /* NULL: nothing was found. Valid until the callback returns */
+    /* The damaged offsets before the log's first readable batch (log_missing_start()). */
+    struct offset_range missing_start;
+    /* NULL if the scrub has found nothing. Valid until the loop's current callback returns. */
+    const struct scrub_result *result;
 };
 struct scrub_status store_scrub_status(const struct store *st, struct slice topic, int32_t index);
 
 /* ---- for the monitor ---- */
 
 struct scrub_numbers {
-    uint64_t bytes;       /* checked by this process */
-    uint64_t restored;    /* stretches whose damage it has repaired from the page cache */
-    int64_t completed_ms; /* when a pass last ended; 0: never */
+    uint64_t bytes; /* bytes that this process has checked */
+    /* How many stretches had damage that the scrubber has repaired from the page cache. */
+    uint64_t restored;
+    int64_t completed_ms; /* when a pass over all logs last ended; 0 if no pass has ended yet */
 };
 struct scrub_numbers store_scrub_numbers(const struct store *st);
 
-/* ---- the pace; pure ---- */
+/* ---- the speed of the pass over all logs, as a pure function ---- */
 
 struct scrub_pace {
     int64_t interval_ms;
-    int64_t time_left_ms; /* until the pass should end */
-    int64_t bytes;        /* of all logs */
-    int64_t bytes_left;   /* in this pass */
+    int64_t time_left_ms; /* the time until the pass should end */
+    int64_t bytes;        /* the size of all logs together */
+    int64_t bytes_left;   /* the bytes that this pass still has to read */
 };
-/* The pause after `bytes` were scrubbed, with which the pass ends in time. A pass that is late, because the node was down, goes at most
- * twice as fast as usual. */
+/* Returns how long to pause after scrubbing `bytes`, so that the pass over all logs ends on time. A pass that
+ * is late, because the node was down, goes at most twice as fast as usual. */
 int64_t scrub_pause_ns(const struct scrub_pace *pace, int64_t bytes);

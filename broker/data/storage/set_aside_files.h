@@ -1,30 +1,38 @@
-/* Counts the files with records that were set aside (log/set_aside.h), and deletes them. The files are the only state, so the alarm about
- * committed records survives a restart, and ends when the operator has taken the files away. A file is deleted:
+/* Counts and deletes the files with set-aside records. A replica sets records aside, which means saves them
+ * in a separate file, before it truncates them from its log, for example after an unclean election
+ * (log/set_aside.h). The files themselves are the only state. So the alarm about set-aside committed records
+ * survives a restart, and ends when the operator has taken the files away.
  *
- *  - after log.set.aside.retention.ms;
- *  - when its topic is deleted;
- *  - oldest first, while its directory has more than log.set.aside.max.bytes. Committed records are never deleted for space: a replica
- *    that needs their room waits with its truncation.
+ * A file is deleted:
+ * - after log.set.aside.retention.ms;
+ * - when its topic is deleted;
+ * - oldest first, while the files in its log directory have more than log.set.aside.max.bytes. Committed
+ *   records are never deleted to make room. Instead, a replica that needs the room delays its truncation.
  *
- * The same check counts the directories that nothing serves: those of partitions that the metadata doesn't know, and the -stray ones.
- * It removes none of them, but hands the names of the strays to replica/strays/strays.h.
+ * The same check counts the partition directories that no replica uses: those of partitions that the metadata
+ * doesn't know, and those whose name ends in -stray. The check removes none of these directories, but hands
+ * the names of the -stray directories to replica/strays/strays.h.
  *
- * Loop:   the first serving loop, unless a call says otherwise. The pool lists and deletes.
- * Memory: the names of one directory's files during a check. A directory with nothing to count has no timer. */
+ * Loop:   the first serving loop, unless a function says otherwise. The thread pool lists and deletes the
+ *         files.
+ * Memory: during a check, the names of one directory's files. A directory with nothing to count has no
+ *         timer. */
 #pragma once
 #include "base/pool.h"
 #include "broker/data/storage/log_dirs.h"
 
 struct set_aside_files;
 
-/* `queues` has DIR_WORK_KINDS for each directory. On the control loop. */
+/* The array `queues` has DIR_WORK_KINDS job queues for each directory. Call it on the control loop. */
 struct set_aside_files *set_aside_files_new(struct node *node, const struct log_dirs *dirs,
                                             struct pool_queue *queues);
 void set_aside_files_start(struct set_aside_files *all);
 void set_aside_files_stop(struct set_aside_files *all, struct msg *call);
 void set_aside_files_drop(struct set_aside_files *all);
 
-/* On any thread. */
+/* These three functions may be called on any thread. The first notes that the log directory `dir` has a new
+ * file or directory to count. */
 void set_aside_files_note_added(struct set_aside_files *all, const char *dir);
 void set_aside_files_note_deleted_topic(struct set_aside_files *all);
-int64_t set_aside_files_committed_bytes(const struct set_aside_files *all, int dir); /* at the last check */
+/* Returns the bytes of committed records that were set aside in log.dirs[dir], as of the last check. */
+int64_t set_aside_files_committed_bytes(const struct set_aside_files *all, int dir);

@@ -1,9 +1,10 @@
-/* How long a disk's free space will last, at the rate of the last one or two minutes. Pure; a zeroed struct has no samples. */
+/* Estimates how long a disk's free space will last, from the rate at which the disk has filled in the last
+ * one or two minutes. The functions are pure. A zeroed struct space_forecast has no samples. */
 #pragma once
 #include <stdint.h>
 
 struct space_sample {
-    int64_t ms; /* monotonic, and above 0 */
+    int64_t ms; /* when the sample was taken, by a monotonic clock; above 0 */
     int64_t free_bytes;
 };
 
@@ -12,4 +13,5 @@ struct space_forecast {
 };
 
 void space_forecast_add(struct space_forecast *f, struct space_sample now);
-int64_t space_forecast_seconds(const struct space_forecast *f); /* at least 1; 0: the disk isn't filling */
+/* Returns the seconds until the disk is full, at least 1. Returns 0 if the disk isn't filling. */
+int64_t space_forecast_seconds(const struct space_forecast *f);

@@ -1,10 +1,15 @@
-/* Knows for which partitions the checkpoint files of a directory may have offsets that are too high: those of a deleted topic or replica, or
- * from before a truncation. Kafka believes them. It would delete the records before such a log start offset, and wouldn't recover the segments
- * before such a recovery point. So a log isn't created, and a follower doesn't append, until a checkpoint has replaced these rows.
- * weir also relies on the recovery point after a crash. So a truncation first waits for a checkpoint that lowers it.
- * All these waits also end if the checkpoint fails.
- * Loop:   the store's; the control loop while the broker starts.
- * Memory: the name of each such partition, until a checkpoint has replaced them all. */
+/* Keeps a crash from pairing a log with outdated lines of the checkpoint files. A row is a partition's line
+ * in such a file. A row is stale if its offset may be too high for the log: the row belongs to a deleted
+ * topic or replica, or dates from before a truncation.
+ *
+ * Kafka believes these rows, if the operator goes back to Kafka. It would delete the records before a stale
+ * log start offset, and wouldn't recover the segments before a stale recovery point. So weir doesn't create a
+ * log, and a follower doesn't append, until a checkpoint has replaced the partition's stale rows. weir itself
+ * relies on the recovery point after a crash. So a truncation first waits for a checkpoint that lowers the
+ * recovery point. All these waits also end if the checkpoint fails.
+ *
+ * Loop:   the store's serving loop, or the control loop while the broker starts.
+ * Memory: the name of each partition with stale rows, until a checkpoint has replaced all stale rows. */
 #pragma once
 #include "base/containers/vector.h"
 #include "log/dir/checkpoint.h"
@@ -12,23 +17,31 @@
 struct store;
 struct stored_partition;
 
-/* Of one directory and one loop. Checkpoints are numbered from 1. */
+/* The partitions of one serving loop whose lines in one directory's checkpoint files are out of date, and the
+ * calls that wait for a new checkpoint. Checkpoints are numbered from 1. */
 struct stale_rows {
-    struct checkpoint replaced_by; /* for each partition, the first checkpoint that replaces its rows */
-    int64_t needed;                /* the highest of these */
-    int64_t begun, saved;          /* the last checkpoint that has begun, and that was saved */
+    /* For each partition, the number of the first checkpoint that replaces the partition's stale rows. */
+    struct checkpoint replaced_by;
+    int64_t needed; /* the highest number in `replaced_by` */
+    /* The numbers of the last checkpoint that has begun, and of the last checkpoint that was saved. */
+    int64_t begun, saved;
     VECTOR(struct msg *) calls;
-    int n_served; /* calls that the running checkpoint returns */
+    int n_served; /* how many of `calls` are completed when the running checkpoint ends */
 };
 
-void stale_rows_add(struct store *st, struct slice topic, int32_t index); /* in all directories */
-/* The same, if a checkpoint has got a higher log start offset or recovery point of `s`. */
+/* Marks the partition's lines in the checkpoint files of all directories as out of date. */
+void stale_rows_add(struct store *st, struct slice topic, int32_t index);
+/* Calls stale_rows_add() for the partition `s` if a checkpoint has been given a log start offset above
+ * `start`, or a recovery point above `recovery_point`. */
 void stale_rows_add_above(struct store *st, const struct stored_partition *s, int64_t start,
                           int64_t recovery_point);
 bool stale_rows_have(const struct store *st, int dir, const struct stored_partition *s);
-/* Returns `call` when the directory has no stale rows of `s`, or its checkpoint has failed, or the broker stops. */
+/* Asks for a checkpoint if the directory's checkpoint files have outdated lines of the partition `s`.
+ * Completes `call` when the files have no such lines, or when the checkpoint has failed, or when the broker
+ * stops. */
 void stale_rows_replace(struct store *st, int dir, const struct stored_partition *s, struct msg *call);
 
-void stale_rows_begin_checkpoint(struct stale_rows *r); /* before it gets its first row from this loop */
+/* Call it before this loop adds its first line to a new checkpoint. */
+void stale_rows_begin_checkpoint(struct stale_rows *r);
 void stale_rows_end_checkpoint(struct stale_rows *r, bool saved);
 void stale_rows_stop(struct stale_rows *r);

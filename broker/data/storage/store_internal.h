@@ -1,4 +1,5 @@
-/* Structs shared by the files of storage/. Only store.c, loading.c and unloading.c change them, unless a field says otherwise. */
+/* The structs that the files of storage/ share. Only store.c, loading.c and unloading.c change the fields,
+ * unless a field's comment says otherwise. */
 #pragma once
 #include "base/call.h"
 #include "base/check.h"
@@ -22,22 +23,25 @@
 #include "log/dir/checkpoint.h"
 #include "log/manifest_file.h"
 
-/* One of log.dirs, as one loop sees it. */
+/* One directory of log.dirs, as one serving loop sees it. */
 struct store_dir {
     struct store *store;
     struct log_dir *log_dir;
     struct log_dir_last_run past;
-    struct uuid id; /* zero: the directory couldn't be read at the start */
+    struct uuid id; /* the directory's id; zero if the directory couldn't be read at the start */
     uint32_t n_partitions;
-    struct pool_queue *queues; /* one for each enum dir_work */
+    struct pool_queue *queues; /* the directory's job queues, one for each enum dir_work */
     struct range_origin for_requests, for_moves;
     bool close_failed;
-    bool changed; /* since its last checkpoint began */
+    bool changed; /* true if a log here may have changed since the directory's last checkpoint began */
     struct stale_rows stale_rows;
-    atomic_flag failure_known; /* set by the loop that posts `failure`, or by this one */
+    /* Set when this loop knows of the directory's failure, or when another loop has posted the message
+     * `failure` to tell it. */
+    atomic_flag failure_known;
     struct msg failure;
-    struct list backlog;   /* stored_partition.backlog: partitions to load in the background */
-    int n_from_backlog;    /* loads that have left it and not ended */
+    /* The partitions that wait to be loaded in the background (stored_partition.backlog). */
+    struct list backlog;
+    int n_from_backlog;    /* loads that have left `backlog` and are still running */
     struct list unloading; /* reserved logs that wait for a job of unloading.c */
     int n_unload_jobs;
     struct msg start_unloading;
@@ -45,23 +49,26 @@ struct store_dir {
     struct dir_syncs syncs; /* jobs.c changes it */
 };
 
-/* A partition that has, or will have, a directory. */
+/* A partition that has, or will have, a directory on this broker. The struct exists whether the partition's
+ * log is loaded or not. */
 struct stored_partition {
-    struct slice name;  /* of its directory; a NUL follows */
-    struct slice topic; /* the beginning of `name` */
+    struct slice name;  /* the name of the partition's directory, such as "orders-7"; a NUL follows it */
+    struct slice topic; /* the topic's name, which is the beginning of `name` */
     int32_t index;
-    int dir;                /* index in log.dirs */
-    bool fresh;             /* placed since this start and never loaded */
-    bool closed;            /* by store_close() */
-    bool retention_due;     /* maintenance.c waits for its load */
-    int64_t recovery_point; /* while it is open: as the checkpoint file has it */
-    int64_t start;          /* the same */
+    int dir; /* the partition's log directory, as an index in log.dirs */
+    /* True if the partition got its directory since this start, and was never loaded. */
+    bool fresh;
+    bool closed;            /* true if store_close() has closed the log */
+    bool retention_due;     /* true if maintenance.c waits for the log to be loaded, to apply retention */
+    int64_t recovery_point; /* while the log is open, the recovery point that the checkpoint file has */
+    int64_t start;          /* while the log is open, the log start offset that the checkpoint file has */
     int64_t hw;
     struct manifest_tip tip;
-    struct open_log *open;    /* NULL: not loaded, and the offsets above are current */
-    struct open_log *opening; /* its load has begun, or has failed */
+    struct open_log *open; /* NULL if the log isn't loaded; then the offsets above are current */
+    /* Set instead of `open` while the log's load is running, or after the load has failed. */
+    struct open_log *opening;
     struct list backlog;
-    struct list to_scrub[SCRUB_QUEUES]; /* scrubber.c links them */
+    struct list to_scrub[SCRUB_QUEUES]; /* links for the scrubber's queues; scrubber.c changes them */
 };
 
 static inline const char *stored_name(const struct stored_partition *s)
@@ -72,26 +79,31 @@ static inline const char *stored_name(const struct stored_partition *s)
 struct open_log {
     struct store *store;
     struct stored_partition *stored;
-    struct partition *user; /* NULL: it isn't loaded yet, or the partition is gone */
+    /* The replica that uses the log; NULL if the log isn't loaded yet, or if the partition was removed. */
+    struct partition *user;
     struct uuid topic_id;
     struct log *log;
-    struct log_config *own_config; /* NULL: the topic has no settings, store.defaults apply */
+    /* The topic's log settings; NULL if the topic has none of its own, so that store.defaults apply. */
+    struct log_config *own_config;
     bool load_failed;
-    bool reindexing;             /* reading.c changes it */
-    bool retention_postponed;    /* until the log is no longer reserved */
-    bool appended;               /* since the last check of maintenance.c */
+    bool reindexing;             /* true while the thread pool rebuilds an index; reading.c changes it */
+    bool retention_postponed;    /* true if retention waits until the log is no longer reserved */
+    bool appended;               /* true if the log was appended to since the last check of maintenance.c */
     int n_jobs;                  /* jobs between store_job_begin() and store_job_end() */
-    const int64_t *truncates_to; /* the offset of a pending truncation; NULL: there is none */
-    struct list reservations;    /* the first one is granted if there are no jobs */
-    struct store_task *task;     /* tasks.c changes it; NULL: there is none */
-    struct list to_retain;       /* retention.c links it while the log waits there */
+    const int64_t *truncates_to; /* the offset of a pending truncation; NULL if no truncation is pending */
+    struct list reservations;    /* the log's reservations (jobs.h); the first is granted when n_jobs is 0 */
+    struct store_task *task;     /* the running task, such as a compaction, or NULL; tasks.c changes it */
+    struct list to_retain;       /* linked while the log waits in the queue of retention.c */
     struct log_flush flush;      /* flush.c changes it */
     struct log_write_back write_back;
-    struct log_changes changes;  /* besides those that `log` counts; cleaner.c changes it too */
-    struct directory_move *move; /* directory_moves.c changes it; NULL: there is none */
+    /* The changes that `log` doesn't count itself; cleaner.c changes this field too. */
+    struct log_changes changes;
+    /* The log's move to another directory, or NULL; directory_moves.c changes it. */
+    struct directory_move *move;
 };
 
-/* What the first error of a call for several logs means for this one. */
+/* A call that works on several logs returns only its first error, `first`. Returns the error that applies to
+ * the log `o`: a storage error applies only if this log is offline. */
 static inline enum err open_log_own_error(const struct open_log *o, enum err first)
 {
     return first == E_KAFKA_STORAGE_ERROR && !log_is_offline(o->log) ? E_OK : first;
@@ -105,35 +117,41 @@ struct named_dir {
 
 struct store {
     struct log_storage *storage;
-    struct dir_watch *watch;           /* of the node; log_storage.c sets it */
-    struct checkpointer *checkpointer; /* the same */
-    struct epoch_writer *epoch_writer; /* the same */
-    struct set_aside_files *set_aside; /* the same */
+    /* Shared by the whole node; log_storage.c sets this field and the next three. */
+    struct dir_watch *watch;
+    struct checkpointer *checkpointer;
+    struct epoch_writer *epoch_writer;
+    struct set_aside_files *set_aside;
     struct serving_loop *owner;
     struct io *io;
     struct heap *heap;
     const struct store_ops *ops;
     struct codec_cache *codecs;
     struct log_env *env;
-    struct store_dir *dirs; /* as log.dirs */
+    struct store_dir *dirs; /* in the order of log.dirs */
     int n_dirs;
-    bool ignores_case, has_logged_case; /* as in struct log_dirs */
-    bool unlisted;                      /* store_mark_dir_unlisted() was called */
-    struct log_config defaults;         /* of topics without settings of their own */
-    struct map partitions;              /* name → struct stored_partition */
-    /* name → struct named_dir: directories that are on a disk, but not in `partitions` */
+    /* `ignores_case` is as in struct log_dirs; `has_logged_case` is true once a clash of two topics' names
+     * was logged. */
+    bool ignores_case, has_logged_case;
+    /* True if a log directory couldn't be read at the start (store_mark_dir_unlisted()). */
+    bool unlisted;
+    struct log_config defaults; /* the log settings of topics without settings of their own */
+    struct map partitions;      /* name → struct stored_partition */
+    /* name → struct named_dir: the partition directories that are on a disk, but not in `partitions` */
     struct map unclaimed;
-    struct map removals;       /* name → the last removal of that name that hasn't ended */
-    struct map requested_dirs; /* name → what store_place_in() has chosen */
-    _Atomic int n_loading;     /* loads in the backlogs and under way; other loops may read it */
+    /* Name → the newest deletion of a partition of that name that is still running. */
+    struct map removals;
+    /* Name → the log directory that store_place_in() has chosen for the partition. */
+    struct map requested_dirs;
+    _Atomic int n_loading; /* the loads that are waiting or running; other loops may read this field */
     VECTOR(struct msg *) await_loads;
     bool holds_removals;
     VECTOR(struct msg *) await_removals;
     int n_unloading;
-    bool stopping;      /* no load begins any more */
-    struct msg *closed; /* the call of store_close() */
+    bool stopping;      /* true once the broker stops; then no load begins */
+    struct msg *closed; /* the call that store_close() has to complete */
     struct msg scanned; /* log_storage.c's call for the scan after a power cut */
-    bool dirty;         /* an offset in the checkpoint files may be out of date */
+    bool dirty;         /* true if an offset in the checkpoint files may be out of date */
     struct flusher *flusher;
     struct write_back *write_back; /* log_storage.c sets it */
     struct maintenance *maintenance;
@@ -151,70 +169,89 @@ static inline struct store_dir *open_log_dir(const struct open_log *o)
 
 struct store *store_new(struct log_storage *storage, struct serving_loop *owner, const struct log_dirs *dirs,
                         struct pool_queue *queues);
-void store_drop(struct store *st); /* after its loop has ended */
+void store_drop(struct store *st); /* Call it after the store's loop has ended. */
 
 /* ---- directories ---- */
 
-/* The directory that the metadata names for this node's replica, as an index in log.dirs. */
+/* store_dir_in_metadata() returns the directory that the metadata names for this node's replica: an index in
+ * log.dirs, or one of these values. */
 enum { DIR_NOT_NAMED = -1, DIR_MISSING = -2 /* none of log.dirs has that id */ };
 int store_dir_in_metadata(const struct store *st, const struct image_partition *ip);
-/* Marks a directory offline that couldn't be read at startup. A partition that wasn't found may be in it, so only partitions created
- * since then are placed elsewhere. Called before the loop's first image. */
+/* Takes a log directory offline that couldn't be read at the start. Any partition that wasn't found may be in
+ * that directory, so only partitions that were created since the start are placed in other directories. Call
+ * it before the loop's first metadata image. */
 void store_mark_dir_unlisted(struct store *st, int dir);
-/* After all logs were closed. False: the next start has to scan the directory. */
+/* Returns true if the directory may be marked as shut down cleanly, and false if the next start has to scan
+ * it. Call it after all logs were closed. */
 bool store_dir_is_clean(const struct store *st, int dir);
-int store_files_max(const struct store *st); /* the descriptors for this loop's logs */
+int store_files_max(const struct store *st); /* Returns how many file descriptors this loop's logs may use. */
 
 /* ---- partitions ---- */
 
-/* Adds a partition that the start has found. rows: from the checkpoint files; -1: none. Returns false if it is known already. */
+/* Adds a partition that the start has found on disk. `rows` has the partition's offset from each checkpoint
+ * file, or -1 where a file has none. Returns false if the store knows the partition already. */
 bool store_add_found(struct store *st, int dir, const char *name, const int64_t rows[ROWS_KINDS]);
 void store_add_unclaimed(struct store *st, int dir, struct slice name);
-struct stored_partition *store_find(const struct store *st, struct slice topic, int32_t index); /* or NULL */
-bool store_is_offline(const struct store *st, const struct stored_partition *s); /* as log_is_offline() */
-/* Finds a partition, or gives it a directory: the one in the metadata, or else one that this broker chooses and reports. Returns NULL
- * if no directory works, or if its directory is missing and no other broker leads the partition. */
+/* Returns NULL if the store doesn't have the partition. */
+struct stored_partition *store_find(const struct store *st, struct slice topic, int32_t index);
+/* Like log_is_offline(), but also works for a partition that isn't loaded. */
+bool store_is_offline(const struct store *st, const struct stored_partition *s);
+/* Returns the partition, and gives it a log directory first if it has none. That is the directory that the
+ * metadata names, or else one that this broker chooses and reports to the controller. Returns NULL if no
+ * directory works, or if the partition's directory is missing and no other broker leads the partition. */
 struct stored_partition *store_place(struct store *st, const struct image_topic *topic, int32_t index);
-/* Chooses the directory for a replica that this broker doesn't have yet, even if its topic doesn't exist. The choice is forgotten at
- * a restart, and when thousands of choices are unused. */
+/* Chooses the log directory for a replica that this broker doesn't have yet, even if the topic doesn't exist.
+ * The choice is forgotten at a restart, and when thousands of such choices are unused. */
 void store_place_in(struct store *st, struct slice topic, int32_t index, int dir);
-void store_forget(struct store *st, struct stored_partition *s);        /* the caller frees it */
-struct open_log *store_next_open(const struct store *st, uint32_t *at); /* skips lent and failed logs */
-/* From now on the partition uses `copy`, which lies in `dir`. The caller deletes the old log. */
+/* Removes the partition from the store. The caller frees `s`. */
+void store_forget(struct store *st, struct stored_partition *s);
+/* Iterates over the open logs, but skips those that have failed or that a job has borrowed (jobs.h). */
+struct open_log *store_next_open(const struct store *st, uint32_t *at);
+/* Ends a move: from now on the partition uses the log `copy`, which lies in the directory `dir`. The caller
+ * deletes the old log. */
 void store_replace_log(struct store *st, struct open_log *o, struct log *copy, int dir);
 
 /* ---- loading.c ---- */
 
 struct open_log *open_log_new(struct store *st, struct stored_partition *s, const struct image_topic *topic);
-/* store_load_later(), unless `s` is NULL, was never written, or isn't in the metadata. */
+/* Calls store_load_later() for the partition `s` and returns its result. Returns false if `s` is NULL, was
+ * never written, or isn't in the metadata. */
 bool store_load_files_later(struct store *st, const struct stored_partition *s);
 void store_leave_backlog(struct store *st, struct stored_partition *s);
 void store_stop_loading(struct store *st);
 struct log_start store_log_start(const struct store *st, const struct open_log *o);
-/* In the pool: log_load(). Sets *is_stray if it has set the directory aside. */
+/* Calls log_load(), in the thread pool. If the directory belongs to another topic of the same name, renames
+ * the directory to -stray, sets *is_stray, and begins an empty log. */
 enum err store_read_files(struct io *io, struct log *log, struct log_start *from, bool *is_stray);
 
 /* ---- unloading.c ---- */
 
-bool store_may_have_directory(const struct store *st, struct slice name); /* for a fresh partition */
-/* Keeps jobs off a new log until the removal of its predecessor with the same name has ended. */
+/* Returns true if a directory `name` may exist on disk, although the partition is new to this store. */
+bool store_may_have_directory(const struct store *st, struct slice name);
+/* Keeps jobs away from a new log until the deletion of an earlier log with the same name has ended. */
 void store_follow_removal(struct store *st, struct open_log *o);
 
 /* ---- reading.c ---- */
 
 void store_dir_init_origins(struct store_dir *dir);
-bool store_reindex(void *store, struct log *log); /* log_env_config.needs_reindex */
+/* Has the thread pool rebuild the log's indexes. This is the callback log_env_config.needs_reindex. */
+bool store_reindex(void *store, struct log *log);
 
 /* ---- checkpoints ---- */
 
 struct dir_rows {
     struct checkpoint files[ROWS_KINDS];
-    struct bytes tips; /* for MANIFEST_CHECKPOINT */
+    /* The contents of the file MANIFEST_CHECKPOINT: where each log ended at its last full sync
+     * (log/manifest.h). */
+    struct bytes tips;
 };
 
-/* Returns true if a log or a row may have changed since the last call. */
+/* Returns true if a log in the directory, or a line of its checkpoint files, may have changed since the last
+ * call. */
 bool store_begin_checkpoint(struct store *st, int dir);
-/* Adds the rows of up to `max` partitions from *at on, and returns true if there are more. saved: the rows that were last added for this
- * directory were written. */
+/* Adds the checkpoint lines of up to `max` partitions to `rows`, from the position *at on. Returns true if
+ * more partitions are left. `saved` says that the lines that were last added for this directory have been
+ * written to the disk. */
 bool store_add_rows(struct store *st, int dir, bool saved, struct dir_rows *rows, uint32_t *at, int max);
-int64_t checkpoint_topic(const struct uuid *topic_id); /* the number that CHECKPOINT_TOPICS has for a topic */
+/* Returns the number that stands for a topic's id in the file CHECKPOINT_TOPICS. */
+int64_t checkpoint_topic(const struct uuid *topic_id);

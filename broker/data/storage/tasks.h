@@ -1,17 +1,23 @@
-/* Runs a task of an open log (log/task.h), such as retention or compaction: each piece of work as a write job, the rest on the log's loop.
- * Loop:   the store's.
- * Order:  a log has one task at a time. It counts as a job, and a reservation cancels it (jobs.h).
- *         `done` is called once, and never inside store_task_start() or store_task_cancel().
- * Memory: embedded in its owner, who keeps it until `done`. */
+/* Runs a task of an open log. A task (log/task.h) is long work, such as retention or compaction, during which
+ * appends go on. Each piece of the task that needs the disk runs in the thread pool as a write job (jobs.h),
+ * and the steps between the pieces run on the log's loop.
+ * Loop:   the store's serving loop.
+ * Order:  a log has one task at a time. The task counts as a job on the log, and a reservation of the log
+ *         cancels the task (jobs.h). The callback `done` is called once, and never inside store_task_start()
+ *         or store_task_cancel().
+ * Memory: a struct store_task is embedded in a struct of its owner, who keeps it until `done` is called. */
 #pragma once
 #include "broker/data/storage/store.h"
 #include "log/task.h"
 
 struct store_task {
     struct log_task *task;
-    int64_t (*pause_ns)(struct store_task *t); /* how long the next work has to wait; may be NULL */
+    /* Returns how long to wait before the task's next piece of work. May be NULL. */
+    int64_t (*pause_ns)(struct store_task *t);
     void (*done)(struct store_task *t, enum err err);
-    bool delays_retention; /* otherwise retention cancels the task, as it always does on a full disk */
+    /* If true, retention of the log waits for this task. If false, or if the disk is full, retention cancels
+     * the task. */
+    bool delays_retention;
     /* ---- tasks.c's own ---- */
     struct store *store;
     struct open_log *open;
@@ -21,9 +27,10 @@ struct store_task {
 };
 
 bool store_task_may_start(const struct open_log *o);
-/* Set the task's first four fields before this call. */
+/* Starts a task on the log. First set the fields `task`, `pause_ns`, `done` and `delays_retention` of `t`. */
 void store_task_start(struct store *st, struct open_log *o, struct store_task *t);
 void store_task_cancel(struct open_log *o); /* does nothing if the log has no task */
 bool store_task_is_canceled(const struct store_task *t);
-/* Cuts a pause short: calls pause_ns() again at once, instead of when the timer fires. Does nothing if the task isn't pausing. */
+/* Cuts the task's pause short: calls t->pause_ns() again at once, instead of when the timer fires. Does
+ * nothing if the task isn't pausing. */
 void store_task_resume(struct store_task *t);

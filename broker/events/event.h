@@ -1,9 +1,11 @@
-/* One event: a line in the story that `weir events` tells. For example:
+/* One event: a line in the history of the cluster that `weir events` prints. For example, this event says
+ * that broker 3 has left the ISR of 40 partitions, and names two of them:
  *
- *     text "broker 3 fell out of sync", names {"orders-0", "orders-3"}, count 40
+ *       text "broker 3 fell out of sync", names {"orders-0", "orders-3"}, count 40
  *
- * Memory: an event only borrows its texts. events_add() copies them, and shortens long ones.
- * Always: everybody with Describe on the cluster can read an event. So no field has a secret, and only `values` has values of settings. */
+ * Memory: the struct doesn't own its texts. events_add() copies the texts, and shortens long ones.
+ * Always: everybody with Describe on the cluster can read an event. So no field may have a secret, and only
+ *         `values` may have the values of settings. */
 #pragma once
 #include "base/containers/map.h"
 #include "proto/event_codes.h"
@@ -14,25 +16,32 @@ struct event {
     const char *kind; /* from proto/event_codes.h */
     bool is_warning;
     const char *text;
-    const char *values;              /* shown in place of the names; may be NULL */
-    struct slice user, topic, group; /* for filters; may be null */
-    int64_t count;                   /* how many things it has happened to; 0 counts as 1 */
+    /* Text with the values of settings, shown in place of `names`; may be NULL. */
+    const char *values;
+    struct slice user, topic, group; /* what `weir events` can filter by; each may be null */
+    /* How many things, such as partitions, the event concerns; 0 counts as 1. */
+    int64_t count;
     struct slice names[EVENT_NAMES_MAX];
     int n_names;
 
-    /* When the history is full, the source with the most bytes loses its oldest events. 0: the series, or else the kind, is the source. */
+    /* Identifies who has caused the event, usually a user (see event_key()). When the history is full, the
+     * source whose events take the most bytes loses its oldest events. If this is 0, the event's series
+     * serves as its source, or without a series its kind. */
     uint64_t source;
-    /* Events of one series are repetitions of each other, and are counted into a few lines. 0: it always gets its own line. */
+    /* Events with the same `series` are repetitions of each other, and the history merges them into a few
+     * lines with counts. If this is 0, the event always gets its own line. */
     uint64_t series;
 };
 
-/* For `source` and `series`. Calls can be nested, as in event_key(event_key(0, group), cause). */
+/* Returns a hash, never 0, for the fields `source` and `series` of an event. Nest calls to combine several
+ * parts, as in event_key(event_key(0, group), cause). */
 static inline uint64_t event_key(uint64_t key, struct slice part)
 {
     return map_hash(key, part) | 1;
 }
 
-/* Counts one more thing. Only the first names are kept, so format a name only if event_wants_name(). */
+/* Returns true if the event has room for another name. event_add_name() counts each thing that the event
+ * concerns, but keeps only the first names. So format a name only if this returns true. */
 static inline bool event_wants_name(const struct event *e)
 {
     return e->n_names < EVENT_NAMES_MAX;

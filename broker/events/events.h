@@ -1,12 +1,15 @@
-/* Records the events of this node in its history (history.h), and keeps that in the file weir-events of the metadata directory.
+/* Collects the events of this node for `weir events`, in a history in memory (history.h). The history is
+ * saved in the file weir-events of the metadata directory.
  *
- * Nothing waits for an event, and nothing depends on one. So the file is written a second later, in the pool, and appends aren't synced.
- * A write that fails, or that would nearly fill the disk, is tried again a minute later.
+ * Nothing waits for an event, and nothing depends on an event. So the file is written a second later, in the
+ * thread pool, and appends aren't synced. A write that fails, or that would nearly fill the disk, is tried
+ * again a minute later.
  *
  * Loop:   the control loop, except for events_add().
  * Memory: HISTORY_BYTES, which is about 15,000 events. The file has at most about twice as much.
- * Ends:   events that come after events_stop() are dropped. So are those that come while thousands wait for a control loop that hangs,
- *         and first those of the kind EVENT_CLIENT, which strangers can cause. */
+ * Ends:   events that come after events_stop() are dropped. New events are also dropped while thousands are
+ * queued for a control loop that hangs. Events of the kind EVENT_CLIENT are dropped first, because clients
+ * without a login can cause them. */
 #pragma once
 #include "broker/events/event.h"
 #include "broker/node/node.h"
@@ -16,15 +19,16 @@
 #define EVENTS_FILE "weir-events"
 enum { HISTORY_BYTES = 6 << 20, EVENTS_SAVE_MS = 1000 };
 
-/* Reads the file. `loop` is the control loop. */
+/* Creates the node's history, and loads the saved events from the file. `loop` is the control loop. */
 struct events *events_new(struct node *node, struct loop *loop);
-void events_stop(struct events *all, struct msg *call); /* saves the rest */
+void events_stop(struct events *all, struct msg *call); /* saves the events that aren't in the file yet */
 void events_drop(struct events *all);
 
-/* On any thread. `all` may be NULL. */
+/* Records an event. May be called on any thread. Does nothing if `all` is NULL. */
 void events_add(struct events *all, const struct event *e);
-/* The same for an event about partitions, or about several topics. */
+/* Like events_add(), for an event about partitions or about several topics. `topics` says which topics the
+ * event concerns. */
 void events_add_about(struct events *all, const struct event *e, const struct event_topics *topics);
-/* As event_history_read(). */
+/* Fills a NodeEvents response with the events that the request asks for, as event_history_read() does. */
 void events_read(const struct events *all, const struct NodeEventsRequest *in, struct arena *a,
                  struct NodeEventsResponse *out);

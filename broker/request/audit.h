@@ -1,16 +1,22 @@
-/* The audit log, for changes that need no right to create, alter or delete. authorize() logs all others. */
+/* Writes a change to the audit log explicitly. That is needed for changes whose ACL operation isn't one that
+ * creates, alters or deletes. All other changes are logged by authorize() (request.h). */
 #pragma once
 #include <stdbool.h>
 
 struct caller_identity;
 struct request;
 
-/* Logs the request's user and fields, unless authorize() has done that. Its API must be AUDITED. */
+/* Writes the request's user and fields to the audit log, unless authorize() has done that already. The
+ * request's API must have the trait AUDITED. */
 void audit_request(const struct request *r);
-/* Like audit_request(), but lets the loop serve other connections meanwhile, and then calls done(). The request's only field must be
- * a list. */
+/* Like audit_request(), for a request whose only field is a list, which may be long. Logs the list in steps,
+ * between which the loop serves other connections, and then calls done(). */
 void audit_list_request(struct request *r, void (*done)(struct request *r));
 
-/* For other protocols, on a serving loop. Ask before a change: false says that its user has too many lines waiting. */
+/* For protocols other than Kafka's, such as the schema registry's. Call it on a serving loop, before making a
+ * change. Returns false if the change must be refused, because the user has too many audit lines that aren't
+ * written yet. */
 bool audit_admits_change(const struct caller_identity *c);
-void audit_change(const struct caller_identity *c, const char *what); /* after it; see client_name_text() */
+/* Writes `what` to the audit log, after the change was made. Format any name that a client has chosen with
+ * client_name_text(). */
+void audit_change(const struct caller_identity *c, const char *what);

@@ -1,11 +1,12 @@
-/* Counts the audit lines that aren't written yet in their users' accounts, and slows a user who has too many. So the memory for lines is
- * bounded, no line is dropped, and no loop waits for the log.
+/* Slows down a user whose changes cause audit lines faster than the audit log is written. Each line that
+ * isn't written yet counts in its user's account. A request is "admitted" if its user doesn't have too many
+ * such lines. So the memory for lines is bounded, no line is dropped, and no loop waits for the log.
  *
- * Loop:   that of `net`.
- * Always: 1. once request_may_change() has admitted a request, all its lines are logged
+ * Loop:   the loop of `net`.
+ * Always: 1. once request_may_change() has admitted a request, all the request's lines are logged
  *         2. a request of an AUDITED API must be admitted before its handler runs, and again before each step of request_for_each().
- *            While it waits, its connection isn't read
- *         3. inside an Envelope it is refused instead, because other users' requests follow on that connection
+ *            While the request waits, its connection isn't read
+ *         3. a request inside an Envelope is refused instead of waiting, because other users' requests follow on that connection
  *         4. a super user waits only for its own lines */
 #pragma once
 #include "base/io.h"
@@ -17,14 +18,16 @@ struct net;
 struct request;
 
 struct audit_backlog {
-    struct list charges; /* in the order of their lines */
-    struct list waiting; /* net_request.turn */
+    struct list charges; /* the unwritten lines that count in accounts, in the order of the log */
+    struct list waiting; /* requests that wait to be admitted, linked by net_request.turn */
     struct timer check;  /* runs while either list has entries */
 };
 
 void audit_backlog_init(struct audit_backlog *b);
 void audit_backlog_stop(struct audit_backlog *b); /* after the loop's last request */
-/* False: the user has too many lines waiting, and the log says so. */
+/* Returns true if `user` may cause more audit lines. Returns false, and says so in the node's log, if the
+ * user has too many lines that aren't written yet. */
 bool audit_backlog_admits(struct net *net, struct account *user, const struct addr *peer);
-void audit_backlog_add_line(struct net *net, struct account *user); /* call it after the line was logged */
+/* Counts one unwritten audit line for `user`. Call it after the line was logged. */
+void audit_backlog_add_line(struct net *net, struct account *user);
 void audit_backlog_wait(struct request *r, void (*on_admitted)(struct request *r));

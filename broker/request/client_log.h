@@ -1,10 +1,11 @@
 /* Rate-limits the log lines that any client can cause at will: refusals, failed logins, bad connections.
  *
- * 1. Each address gets CLIENT_LINES_MAX lines of each kind in CLIENT_LOG_S seconds from each loop. Then one line says how many were left
- *    out. The metrics count all events.
- * 2. No address uses up the lines of another: if the table is full, a new period begins early.
+ * 1. In a period of CLIENT_LOG_S seconds, each loop logs at most CLIENT_LINES_MAX lines of each kind for each
+ *    client address. Then one line says how many lines were left out. The metrics count all events.
+ * 2. No address uses up the lines of another address: if the table of addresses is full, a new period begins
+ *    early.
  *
- * Loop: that of the log. */
+ * Loop: the loop that is named in the struct client_log. */
 #pragma once
 #include "base/text/ip.h"
 #include "base/trace.h"
@@ -23,11 +24,13 @@ struct client_log {
     } rows[CLIENT_LOG_ROWS];
 };
 
-/* Returns true if the caller shall write the line. If not, the event has been counted. */
+/* Returns true if the caller shall write a log line of this kind about the client `peer`. Returns false if
+ * that address has reached its limit; the line is then only counted. */
 bool client_log_admits(struct client_log *log, const struct addr *peer, enum trace_id kind);
-void client_log_flush(struct client_log *log); /* ends the period */
+/* Ends the current period, and logs how many lines were left out. */
+void client_log_flush(struct client_log *log);
 
-/* TRACE() within that limit. The line begins with the address. */
+/* Like TRACE(), but within the rate limit for the address `peer`. The line begins with that address. */
 #define TRACE_LIMITED(log, peer, name, ...)                                                                  \
     do {                                                                                                     \
         char ip_[IP_TEXT_MAX];                                                                               \
@@ -40,6 +43,7 @@ void client_log_flush(struct client_log *log); /* ends the period */
 struct net;
 struct client_log *net_client_log(struct net *net);
 
-/* Formats a client's name for the log, so that it can't be mistaken for another name or for a part of the line. Unless it is one plain
- * word, it gets quotes and \xff escapes. A long name is truncated, and three dots follow its closing quote. Returns `to`. */
+/* Formats a name that a client has chosen, so that in the log it can't be mistaken for another name or for a
+ * part of the line. Unless the name is one plain word, it gets quotes and \xff escapes. A long name is
+ * truncated, and three dots follow the closing quote. Returns `to`. */
 const char *client_name_text(char to[CLIENT_NAME_MAX], struct slice name);

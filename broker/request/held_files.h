@@ -1,10 +1,15 @@
-/* Counts the files that a consumer's request keeps open, in its user's account. Records are sent from their files, so these stay open
- * while a fetch waits, and until the client has read the response. A file counts each time that it is held.
+/* Keeps consumers from using up the broker's file descriptors. Records are sent directly from their segment
+ * files, so those files stay open while a fetch waits, and until the client has read the response. This
+ * module counts such files in the account of the request's user. A file that is held twice counts twice.
  *
- * Loop:   any, while the request lasts. Its end takes back what is still counted.
- * Always: 1. consumers may hold an eighth of the descriptors, which growth.h divides among users
- *         2. a fetch's first file may use the reserve for existing items. So near the limit, fetches get fewer partitions, but go on
- *         3. only an ordinary user is ever refused a first file. Without logins, one client could stop all others that way */
+ * Loop:   any loop, while the request lasts. When the request ends, the files that are still counted are
+ *         subtracted.
+ * Always: 1. all consumers together may hold an eighth of the descriptors, which base/fairness/growth.h
+ *         divides among users
+ *         2. a fetch's first file may use the reserve that growth.h keeps for existing items. So near the limit, fetches return fewer
+ *            partitions, but go on
+ *         3. a first file is refused only to a logged-in user who isn't a super user. Without logins, all clients are one user, so one
+ *            client could otherwise stop all the others */
 #pragma once
 #include "base/fairness/account.h"
 #include <stdatomic.h>
@@ -18,7 +23,10 @@ struct held_files {
     _Atomic int n;
 };
 
-struct held_files *request_held_files(struct request *r); /* on the request's loop */
-/* NULL stands for a reader without a limit. */
+/* Returns the request's count of open files. Call it on the request's loop. */
+struct held_files *request_held_files(struct request *r);
+/* Returns true if the request may hold one more file open. `is_first` says that the file would be the
+ * request's first. `h` is NULL for a reader that has no limit. */
 bool held_files_may_add(const struct held_files *h, bool is_first);
-void held_files_add(struct held_files *h, int n); /* negative: they are released */
+/* Counts `n` more open files; a negative `n` releases files. */
+void held_files_add(struct held_files *h, int n);

@@ -1,8 +1,9 @@
-/* The security settings of a listener: its certificates, its SASL mechanisms, and its limits for clients that haven't
- * authenticated yet.
- * Loop:   created on the control loop or in the pool, because it reads files. It never changes, so any loop may use it. When settings or
- *         certificates change, a new one is made for new connections; existing connections keep the old one.
- * Memory: counted references. */
+/* The security settings of a listener: its certificates, its SASL mechanisms, and its limits for clients that
+ * haven't authenticated yet.
+ * Loop:   a listener_security is created on the control loop or in the pool, because that reads files. The
+ *         struct never changes, so any loop may use it. When settings or certificates change, new connections
+ *         get a new struct, and existing connections keep the old one.
+ * Memory: the struct is reference-counted. */
 #pragma once
 #include "broker/request/key_fetch.h"
 #include "config/config.h"
@@ -13,19 +14,22 @@
 struct listener_security {
     struct heap *heap;
     _Atomic int refs;
-    struct tls_context *tls;             /* NULL: plain text */
-    struct sasl_rules *sasl;             /* NULL: clients don't authenticate by SASL */
-    struct token_keys *keys;             /* NULL: they don't come from an http: or https: URL */
-    struct name_rules *names;            /* of certificates */
+    struct tls_context *tls; /* NULL for plain text */
+    struct sasl_rules *sasl; /* NULL if clients don't authenticate by SASL */
+    /* The keys that verify OAUTHBEARER tokens; NULL unless they come from an http: or https: URL. */
+    struct token_keys *keys;
+    struct name_rules *names;            /* the rules that map a certificate's name to a principal */
     int64_t session_ms[SASL_MECHANISMS]; /* connections.max.reauth.ms */
     int64_t refusal_delay_ns;            /* connection.failed.authentication.delay.ms */
     int32_t token_max;                   /* sasl.server.max.receive.size */
 };
 
-/* From the listener's settings. *out is NULL for plain text without SASL. E_INVALID_CONFIG, or the error of a file. */
+/* Creates the security of listener `l` from the settings. *out is NULL for plain text without SASL. Returns
+ * E_INVALID_CONFIG for a bad setting, or the error from reading a file. */
 enum err listener_security_new(struct io *io, const struct config *c, const struct config_listener *l,
                                char *why, size_t why_size, struct listener_security **out);
-/* Makes a digest of the listener's security settings and of the files that they name, to detect changes. In the pool. */
+/* Computes a hash of the listener's security settings and of the files that the settings name, to detect
+ * changes. Call it in the thread pool. */
 void listener_security_digest(struct io *io, const struct config *c, const char *listener,
                               uint8_t to[DIGEST_MAX]);
 struct listener_security *listener_security_ref(struct listener_security *s); /* NULL is fine */

@@ -1,11 +1,13 @@
-/* Counts who causes the load of one loop, for `weir top`. The meters (load_meter.h) have these keys:
+/* Counts the requests and bytes of each client and each partition on one event loop, so that `weir top` can
+ * show who causes the load. The counters (load_meter.h) have keys of two parts:
  *
- *     a client      its address and its user, then its client id
- *     a partition   its topic's id, then its number
+ *       a client      its address and its user, then its client id
+ *       a partition   its topic's id, then its number
  *
- * Requests between nodes don't count. A request that a service sends for a user counts for that user (metadata/payer.h).
+ * Requests between nodes don't count. A request that a service, such as a SQL server, sends on behalf of a
+ * user counts for that user (metadata/payer.h).
  *
- * Loop:   that of `net`. */
+ * Loop:   the loop of `net`. */
 #pragma once
 #include "broker/node/partition_id.h"
 #include "cluster/load.h"
@@ -13,10 +15,11 @@
 struct net;
 struct request;
 
-/* For handlers: a request has brought or taken so many bytes of the partition's records, or has got an error there. */
+/* Handlers call these three functions to count, for `weir top`, that a request has written bytes to a
+ * partition, has read bytes from the partition, or has got an error for the partition. */
 void load_add_written(const struct request *r, const struct partition_id *id, size_t bytes);
 void load_add_read(const struct request *r, const struct partition_id *id, size_t bytes);
 void load_add_error(const struct request *r, const struct partition_id *id, enum err err);
 
-/* Adds the loop's clients, users, topics and partitions. */
+/* Adds the load of this loop's clients, users, topics and partitions to `to`. */
 void load_report(struct net *net, struct load_sum *to);

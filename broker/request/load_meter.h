@@ -1,15 +1,20 @@
-/* Measures the load of one loop for each client, or for each partition. Pure.
+/* Measures the recent request and byte rates of each client, or of each partition, on one event loop. This
+ * code does no I/O and reads no clock.
  *
- * A *counter* belongs to a key, which the caller chooses. It counts in *windows* of 5 s, and keeps the current window and the one before. So its
- * rates are those of the last 5 to 10 s. A counter that has been idle for both is freed.
+ * A meter has one "counter" for each key, and the caller chooses the keys. A counter counts in windows of 5
+ * s, and keeps the current window and the one before. So the rates are those of the last 5 to 10 s. A counter
+ * that has been idle in both windows is freed.
  *
- * Clients choose their own names, so the number of counters is limited. A key has two parts: its *owner*, such as a user at an address, and
- * the rest, such as a client id. When there are LOAD_COUNTERS_MAX counters, new keys count for their owner alone. When there are twice as
- * many, they count for the empty key. After such a window, the counters with less load than the average are freed. So a busy client gets its own
- * counter within 5 s, however many names others make up.
+ * Clients choose their own names, so the number of counters is limited. A key has two parts: the "owner",
+ * such as a user at an address, and the rest, such as a client id. When there are LOAD_COUNTERS_MAX counters,
+ * the load of a new key is counted under the key's owner alone. When there are twice as many counters, the
+ * load is counted under the empty key. After a window in which that has happened, the counters with less load
+ * than the average are freed. So a busy client gets its own counter within 5 s, however many names other
+ * clients make up.
  *
  * Memory: about 250 bytes for each counter.
- * Always: a counter stays valid while it is pinned, and otherwise as long as `generation` stays the same. */
+ * Always: a counter stays valid while its `pins` is above 0, and otherwise as long as the meter's
+ *         `generation` stays the same. */
 #pragma once
 #include "base/containers/map.h"
 
@@ -22,10 +27,11 @@ struct load_counts {
 struct load_counter {
     struct load_counts now, before;
     int64_t throttled_until_ms;
-    int32_t pins; /* the caller counts them */
+    int32_t pins; /* references that the caller holds and counts; a pinned counter isn't freed */
     int16_t last_error;
-    bool is_over_quota;               /* the reason for the last pause; otherwise a slow disk was */
-    char software[LOAD_SOFTWARE_MAX]; /* of a client */
+    /* True if a quota caused the last throttling, false if a slow disk did. */
+    bool is_over_quota;
+    char software[LOAD_SOFTWARE_MAX]; /* the client's library, in a counter of a client */
     struct slice key;
     uint8_t key_bytes[];
 };
@@ -39,7 +45,8 @@ struct load_meter {
 void load_meter_init(struct load_meter *m, struct heap *heap, uint64_t seed);
 void load_meter_drop(struct load_meter *m);
 
-/* Call it before any other use of the meter or its counters at that time. */
+/* Starts a new window of time. Use load_meter_advance(), which does so when the current window has ended,
+ * before any other use of the meter or its counters at `now_ms`. */
 void load_meter_begin_window(struct load_meter *m, int64_t now_ms);
 static inline void load_meter_advance(struct load_meter *m, int64_t now_ms)
 {
@@ -47,13 +54,16 @@ static inline void load_meter_advance(struct load_meter *m, int64_t now_ms)
         load_meter_begin_window(m, now_ms);
 }
 
-/* Returns the counter of the key, of its first `owner_len` bytes, or of the empty key. */
+/* Returns the counter of `key`, and creates the counter if needed. If the meter has too many counters,
+ * returns instead the counter of the key's first `owner_len` bytes, or of the empty key. */
 struct load_counter *load_meter_find(struct load_meter *m, struct slice key, size_t owner_len);
-/* A pause may be longer than a window. It counts in each window that it covers. */
+/* Counts that the client is throttled for pause_ms from now. A pause that is longer than a window counts in
+ * each window that it covers. */
 void load_counter_add_pause(const struct load_meter *m, struct load_counter *c, int64_t now_ms,
                             int32_t pause_ms);
 
-/* Each amount for one second. So `throttled` is the share of the time that was spent in pauses. */
+/* A counter's amounts per second. `throttled` is the fraction of the time during which the client was
+ * throttled. */
 struct load_rates {
     double requests, bytes_in, bytes_out, errors, throttled;
 };

@@ -1,7 +1,8 @@
-/* The request metrics of one loop: numbers of requests, latencies and errors.
- * Loop:   that loop. The monitor reads by a message to it (monitor/collect.h), so these are plain numbers.
+/* The request metrics of one event loop: numbers of requests, latencies and errors.
+ * Loop:   only that loop uses its metrics. The monitor reads them by sending a message to the loop
+ *         (monitor/collect.h), so they need no atomics.
  * Memory: one row for each API, error and topic that has occurred. Rows of deleted topics are removed as new
- *         ones are added. */
+ *         rows are added. */
 #pragma once
 #include "base/containers/histogram.h"
 #include "base/containers/map.h"
@@ -20,7 +21,8 @@ struct api_counts {
     struct histogram total, phases[REQUEST_PHASES];
 };
 
-/* Responses whose first error code is `code`. If there are more than ERROR_ROWS_MAX kinds, the last row also counts the rest. */
+/* Counts the responses of the API `key` whose first error code is `code`. If more than ERROR_ROWS_MAX such
+ * pairs occur, the last row also counts the further pairs. */
 struct error_counts {
     int16_t key;
     int16_t code;
@@ -38,22 +40,24 @@ enum { API_KEYS_MAX = 160, API_ROWS_MAX = API_KEYS_MAX + FETCH_OF_METADATA, ERRO
 struct net_counts {
     struct heap *heap;
     VECTOR(struct api_counts) apis; /* in order of appearance */
-    uint8_t api_at[API_ROWS_MAX];   /* by API key: its index in `apis` plus one */
+    uint8_t api_at[API_ROWS_MAX];   /* by API key: the index of the API's row in `apis`, plus one */
     VECTOR(struct error_counts) errors;
     struct map topics;  /* id → struct topic_reads */
     uint32_t looked_at; /* cursor in `topics`, for finding deleted topics */
     uint64_t received_bytes;
     uint64_t sent_bytes;
-    uint64_t connections; /* since the start */
+    uint64_t connections; /* connections made since the node's start */
 };
 
 void net_counts_init(struct net_counts *c, struct heap *heap, uint64_t seed);
 void net_counts_drop(struct net_counts *c);
-/* The row of an API, which is added if it is new. It is valid until the next call. */
+/* Returns the counters of an API, and adds them if the API has none yet. The pointer is valid until the next
+ * call. */
 struct api_counts *net_counts_api(struct net_counts *c, int16_t key, enum fetch_origin origin);
 void api_counts_add(struct api_counts *a, const struct stopwatch *stopped, int32_t throttle_ms);
 void api_counts_merge(struct api_counts *to, const struct api_counts *from);
 void net_counts_add_error(struct net_counts *c, int16_t key, int16_t code);
-/* image: the newest metadata of this loop. */
+/* Counts bytes that a consumer or a follower has read from a topic. `image` is the newest metadata of this
+ * loop. */
 void net_counts_add_read(struct net_counts *c, const struct image *image, const struct uuid *topic_id,
                          size_t bytes, bool follower);

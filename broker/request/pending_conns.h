@@ -1,10 +1,12 @@
-/* Limits a loop's pending connections: those that have been accepted but aren't authenticated or identified yet.
+/* Keeps a flood of connections that never log in from locking out other clients. A connection is "pending" if
+ * it has been accepted, but isn't authenticated or identified yet.
  *
- * They share a limited number of slots and bytes. When a limit is exceeded, a connection of the group that uses the most is closed.
- * Each address has two groups: connections that have begun to log in, and those that haven't. So a flood of connections that never
- * finish a request evicts only its own connections.
+ * The pending connections of a loop share a limited number of slots and bytes. They are divided into groups,
+ * two for each IP address: the connections that have begun to log in, and the connections that haven't. When
+ * a limit is exceeded, a connection of the group that uses the most is closed. So a flood of connections that
+ * never finish a request evicts only its own connections.
  *
- * Loop:   the connections'.
+ * Loop:   the loop of the connections.
  * Memory: a struct pending_conn is part of its connection. */
 #pragma once
 #include "base/containers/map.h"
@@ -21,18 +23,21 @@ struct pending_conns {
 
 struct pending_conn {
     struct conn *conn;
-    struct pending_group *group; /* NULL: it isn't pending */
-    struct list link;            /* in its group, the oldest first */
-    int slots;                   /* its fixed cost */
-    size_t bytes;                /* its additional memory */
+    struct pending_group *group; /* NULL if the connection isn't pending */
+    struct list link;            /* in the group's list, the oldest connection first */
+    int slots;                   /* how many slots the connection takes; this never changes */
+    size_t bytes;                /* the memory that the connection uses beyond its slots */
 };
 
 void pending_conns_init(struct pending_conns *all, struct io *io, int slots_max, size_t bytes_max);
 void pending_conns_drop(struct pending_conns *all);
 
-/* This and pending_conn_set_bytes() may close any pending connection, including `g`, which is then no longer pending. */
+/* Registers the connection `c` as pending, in its member `g`. If a limit is then exceeded, this function
+ * closes pending connections, perhaps even `c`, which is then no longer pending. pending_conn_set_bytes() may
+ * do the same. */
 void pending_conn_add(struct pending_conns *all, struct pending_conn *g, struct conn *c, int slots);
-/* These do nothing if `g` isn't pending. */
+/* The next three functions do nothing if the connection of `g` isn't pending. */
 void pending_conn_set_bytes(struct pending_conn *g, size_t bytes);
-void pending_conn_set_begun(struct pending_conn *g); /* it has finished a TLS handshake or a request */
+/* Notes that the connection has begun to log in: it has finished a TLS handshake or a request. */
+void pending_conn_set_begun(struct pending_conn *g);
 void pending_conn_remove(struct pending_conn *g);

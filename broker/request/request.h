@@ -1,23 +1,28 @@
-/* One request, from its frame to its response.
+/* One Kafka request, and the functions that the handler of an API uses to authorize the request and to
+ * respond. A request's "frame" is its bytes as they arrived from the socket.
  *
- *   conn reads the frame ──► dispatch decodes it into `in`, prepares `out` ──► the handler of its API
- *        ▲                                                                       │ at once, or after
- *        └─────────── request_respond() ◄──── back on its own loop ◄── messages ─┘ messages to other loops
+ *     conn reads the frame ──► dispatch decodes it into `in`, prepares `out` ──► the handler of its API
+ *          ▲                                                                       │ at once, or after
+ *          └─────────── request_respond() ◄──── back on its own loop ◄── messages ─┘ messages to other loops
  *
- * Loop:   a request belongs to the loop of its connection. Its handler and all request_*() functions run
- *         there. A handler that needs another loop calls it (base/call.h), with a message from the request's arena. That
- *         loop may read the request and write what the handler lent it, until it returns the call.
- * Memory: `in` points into the frame. Both, and everything from `arena`, are valid until the request ends.
- * Limit:  all memory of a request must come from `arena`, or from an arena that has its allowance, such as a shard's. A handler
- *         needs no limits of its own. Once a request has exceeded the allowance, a scatter skips its remaining items, coordinators
- *         and the controller write no records for it, and request_respond() closes its connection. Two exceptions have limits of
- *         their own: batches that Produce compresses anew, and the lists of aborted transactions in a Fetch.
- * Order:  responses leave a connection in the order of its requests. Each request is ended by exactly one
- *         request_respond(), request_end_without_response() or request_abort().
- * Ends:   when a connection closes, its requests live on until their handlers end them; their responses are
- *         dropped. A handler that waits for an event sets `on_close`, which is called once if the connection
- *         closes.
- * Always: a handler calls authorize() for each resource before it shows or changes anything of it. */
+ * Loop:   a request belongs to the event loop of its connection. The handler and all request_*() functions
+ *         run on that loop. A handler that needs another loop calls that loop (base/call.h), with a message
+ *         that is allocated from the request's arena. Until the other loop returns the call, it may read the
+ *         request, and write to the memory that the handler has passed to it.
+ * Memory: `in` points into the frame. The frame, `in`, and everything from `arena` are valid until the
+ *         request ends.
+ * Limit:  each request has a memory limit, called its allowance. All memory of a request must come from
+ * `arena`, or from another arena that counts against the same allowance, such as a shard's. So a handler
+ * needs no limits of its own. Once a request has exceeded its allowance, a scatter (the spreading of a
+ * request's items over several loops) skips the remaining items, coordinators and the controller write no
+ * records for the request, and request_respond() closes the connection. Two exceptions have limits of their
+ * own: batches that Produce compresses anew, and the lists of aborted transactions in a Fetch.
+ * Order:  a connection's responses are sent in the order of its requests. Each request is ended by exactly
+ *         one call of request_respond(), request_end_without_response() or request_abort().
+ * Ends:   when a connection closes, its requests live on until their handlers end them, and the responses are
+ * dropped. A handler that waits for an event sets `on_close`, which is called once if the connection closes.
+ * Always: a handler calls authorize() for each resource before it shows or changes anything of that
+ *         resource. */
 #pragma once
 #include "base/containers/vector.h"
 #include "base/fairness/account.h"
@@ -31,7 +36,7 @@ struct net_loop;
 struct config_listener;
 
 struct request {
-    struct net_loop *net; /* its loop and what belongs to it (node.h) */
+    struct net_loop *net; /* the event loop that runs the request, and that loop's state (node.h) */
     struct conn *conn;    /* NULL once the connection has closed */
     const struct handler *handler;
     /* The listener on which the request arrived. A Metadata response has the addresses of that listener. */
@@ -41,52 +46,66 @@ struct request {
     int16_t version;
     int32_t correlation;
     struct slice client_id; /* may be null */
-    struct slice payer;     /* another user who pays for it (metadata/payer.h); null: none */
-    struct slice frame;     /* the whole frame, header included */
-    int64_t connected_at;   /* loop_now() when its connection arrived; 0: it has none */
-    int64_t received_at;    /* loop_now() when the last byte arrived */
+    /* The user who is charged for the request in place of the logged-in user (metadata/payer.h); null if the
+     * logged-in user is charged. */
+    struct slice payer;
+    struct slice frame;   /* the request's bytes, header included */
+    int64_t connected_at; /* loop_now() when the connection arrived; 0 if the request has no connection */
+    int64_t received_at;  /* loop_now() when the last byte arrived */
     struct stopwatch stopwatch;
     enum fetch_origin fetch_origin; /* set by the handler of Fetch */
     struct arena arena;
-    const void *in; /* the decoded request; NULL: ApiVersions in an unknown version */
+    const void *in; /* the decoded request; NULL for an ApiVersions request of an unknown version */
     void *out;      /* the response, filled with defaults */
     /* The response's ThrottleTimeMs. After the response, the connection isn't read for that long (KIP-219). */
     int32_t throttle_ms;
-    /* Is reported in the same field if it is longer, but the service makes its payer wait, and the connection goes on (metadata/payer.h). */
+    /* The throttle time that `payer` has earned by exceeding its produce quota. The response's ThrottleTimeMs
+     * is the larger of this and throttle_ms. Unlike throttle_ms, this time doesn't pause the connection: the
+     * service that works for the payer does the waiting (metadata/payer.h). */
     int32_t payer_wait_ms;
     void (*on_close)(struct request *r); /* called if the connection closes while the handler waits */
-    /* The node stops: end the wait, and respond from a later callback. */
+    /* Called if the node stops while the handler waits. The handler must then stop waiting, and respond from
+     * a later callback. */
     void (*on_shutdown)(struct request *r);
-    void *state; /* for the handler */
+    void *state; /* free for the handler's own use */
 
-    VECTOR(struct part) ranges; /* file ranges of `records` fields: request_attach_range() */
+    /* File ranges that are sent as `records` fields; see request_attach_range(). */
+    VECTOR(struct part) ranges;
 
-    struct list link; /* in the connection's list */
+    struct list link; /* in the connection's list of requests */
     struct out sent;  /* the response that is being sent */
     bool ended;
-    int32_t time_left_ms; /* remaining time according to the broker that sent it; 0: unknown */
-    int64_t visible_from; /* the metadata offset from which images show this change; 0: all do */
-    bool not_controller;  /* the response is NOT_CONTROLLER */
+    /* Of a forwarded request: the time that is left according to the forwarding broker; 0 if unknown. */
+    int32_t time_left_ms;
+    /* The metadata offset from which a node's metadata shows the change that this request has made; 0 if
+     * there is nothing to wait for. */
+    int64_t visible_from;
+    bool not_controller; /* the response is NOT_CONTROLLER */
     bool abandoned; /* this node is stopping: close the connection, so that the client tries another broker */
 };
 
-/* One row for each API that is served (api/handlers.def); ApiVersions announces exactly these. */
+/* The kinds of listener on which an API is served. Each API has a row in api/handlers.def, and ApiVersions
+ * announces exactly those APIs. */
 enum served_on {
     ON_BROKER = 1,
     ON_CONTROLLER = 2,
     ON_BOTH = 3,
-    /* on the controller listener also before this node has an image: r->net->image may be NULL */
+    /* The controller listener serves the API even before this node has loaded the metadata. So r->net->image
+     * may be NULL in the handler. */
     ON_EARLY = 4
 };
-/* How a request is treated. */
+/* Flags that say how the requests of an API are treated. */
 enum handler_trait {
     FORWARDED = 1, /* any broker forwards a client's request to the active controller, in an Envelope */
-    /* handled even while the metadata disk is full, because it frees space or keeps a broker alive */
+    /* The request is handled even while the metadata disk is full, because the request frees space or keeps a
+     * broker alive. */
     ON_FULL_DISK = 2,
     AUDITED =
-        4 /* its purpose is a change, so it waits while its user has too many lines in the audit log's backlog */
+        /* The API changes something, and so writes to the audit log. Its requests wait while their user has
+         * too many audit lines that aren't written yet. */
+    4
 };
-enum { OWN_API_FIRST = 0x7000 }; /* from here on: APIs that Kafka lacks */
+enum { OWN_API_FIRST = 0x7000 }; /* API keys from this number on are weir's own; Kafka lacks them */
 struct handler {
     int16_t key;
     uint8_t on;     /* enum served_on */
@@ -95,64 +114,89 @@ struct handler {
     const struct proto_type *out;
     void (*run)(struct request *r);
 };
-/* True for the stable versions of the API's schema. */
+/* Returns true if `version` is one of the stable versions in the API's schema. */
 bool handler_serves_version(const struct handler *h, int version);
 
-/* Handlers of this folder: they change the state of the connection (authenticate.c). */
+/* The handlers of SaslHandshake and SaslAuthenticate. They are in this folder (authenticate.c), because they
+ * change the state of the connection. */
 void sasl_handshake(struct request *r);
 void sasl_authenticate(struct request *r);
 
-void request_respond(struct request *r); /* encodes r->out */
-/* Notes the reason for each error `err` in the response that has no message of its own (refusal.h), and returns `err`. `why` is a
- * static text. The first reason for an error code counts. */
+void request_respond(struct request *r); /* ends the request, and sends r->out as the response */
+/* Notes `why` as the error message for the error code `err`, and returns `err`. The message is used wherever
+ * the response has that code and the handler has set no message (refusal.h). `why` must be a static text. If
+ * several reasons are noted for one code, the first is used. */
 enum err request_explain(const struct request *r, enum err err, const char *why);
-/* The value for an error message field. `why` may be NULL. The result is then null, so that refusal.h supplies the message, except for
- * weir's own errors: Kafka's code doesn't tell a full disk from a failed one. Any loop may call it. */
+/* Returns the value for an ErrorMessage field of a response, which is `why` unless `why` is NULL. Without
+ * `why` the result is null, so that the encoder fills in a message (refusal.h). But an error that only weir
+ * has gets its own text, because the Kafka error code that is sent for it says less: for example, it doesn't
+ * tell a full disk from a failed disk. Any loop may call this function. */
 struct slice refusal_message(enum err err, const char *why);
-/* For the metrics. A handler begins in TIME_LOCAL. Scatters and calls to the controller change the phase themselves. */
+/* For the latency metrics: counts the request's time from now on as `phase` (stopwatch.h). A handler begins
+ * in TIME_LOCAL. The code that spreads a request over several loops, or calls the controller, changes the
+ * phase by itself. */
 void request_enter_phase(struct request *r, enum request_phase phase);
-/* Frees the request's frame, `in` and `client_id` early, for a handler that may wait for minutes. Any loop may call it, but must do
- * so before it posts the message that ends the request. at_once false: it may wait until the request's loop has other work. */
+/* request_release_frame() frees the request's received bytes early, and with them `in` and `client_id`. It is
+ * for a handler that may wait for minutes, and this struct is the message that it posts to the request's
+ * loop. Any loop may call the function, but must do so before posting the message that ends the request. If
+ * at_once is false, the release may be delayed until the request's loop has other work. */
 struct frame_release {
     struct msg msg;
     struct request *request;
 };
 void request_release_frame(struct request *r, struct frame_release *m, bool at_once);
-/* For a handler that can choose whether to wait for an event. False: its user holds too much memory, so respond at once. */
+/* Returns true if the handler may keep the request waiting for an event, such as new records. Returns false
+ * if the user's requests hold too much memory; the handler must then respond at once. */
 bool request_may_wait(struct request *r);
-/* For each Produce, before its response: the pause that slow disks ask of its connection, or 0. */
+/* Throttles a producer that writes to slow disks: its connection pauses for at least `ms`. Call it for each
+ * Produce request before the response, with 0 if no disk asks for a pause. */
 void request_throttle_for_disk(struct request *r, int32_t ms);
-/* For a handler that continues later and must not be overtaken: the connection's next requests aren't read until
- * request_resume_connection(). Only the handler's first call may pause. busy_ns counts against the client's request time quota. */
+/* Stops reading the connection's further requests until request_resume_connection(). This is for a handler
+ * that continues later, and that later requests must not overtake. A handler may pause the connection only in
+ * its first call. On resuming, busy_ns counts against the client's request time quota. */
 void request_pause_connection(struct request *r);
 void request_resume_connection(struct request *r, int64_t busy_ns);
-/* Calls each() for the indexes 0 to n - 1, and then done(). A handler may use it only before it has waited for anything.
- * Loop:   it serves other connections after every ELEMENTS_PER_STEP calls. A request without a connection runs without such pauses.
- * Memory: r->net->image can change in a pause, so each() must keep no pointer into it. What each() keeps must come from r->arena.
+/* request_for_each() works through a long list of a request without blocking the loop. It calls each() for
+ * the indexes 0 to n - 1, and then done(). A handler may use it only before the handler has waited for
+ * anything.
+ * Loop:   after every ELEMENTS_PER_STEP calls there is a pause, in which the loop serves other connections. A
+ *         request without a connection runs without such pauses.
+ * Memory: r->net->image can change in a pause, so each() must keep no pointer into the image. What each()
+ *         keeps must come from r->arena.
  * Order:  the connection's next request isn't read until done() has returned.
- * Ends:   if the connection closes or the request exceeds its memory limit, the request ends and done() isn't called. */
+ * Ends:   if the connection closes or the request exceeds its memory limit, the request ends and done() isn't
+ * called. */
 enum { ELEMENTS_PER_STEP = 512 };
 typedef void (*element_fn)(struct request *r, int32_t index, void *state);
 void request_for_each(struct request *r, int32_t n, void *state, element_fn each, void (*done)(void *state));
-/* The name of the user whose account, quotas and turns the request uses. */
+/* Returns the name of the user who is charged for the request's memory, quotas and CPU time. That is the
+ * logged-in user, unless the request names another payer (metadata/payer.h). */
 static inline struct slice request_payer(const struct request *r)
 {
     return r->payer.p ? r->payer : r->principal->name;
 }
-/* The account of its payer; the common one for the broker itself. It is valid until the request ends, also on other loops. */
+/* Returns the account that counts the memory held for request_payer() (base/fairness/account.h). A request of
+ * the broker to itself gets the common account. The account is valid until the request ends, also on other
+ * loops. */
 struct account *request_account(const struct request *r);
-uint64_t request_user_hash(const struct request *r);  /* of user_or_address() */
-void request_end_without_response(struct request *r); /* no response: acks=0 */
+/* Returns a hash of user_or_address() for the request's payer and the client's address. */
+uint64_t request_user_hash(const struct request *r);
+void request_end_without_response(struct request *r); /* for a Produce request with acks=0 */
 void request_abort(struct request *r); /* closes the connection, as Kafka does after an error with acks=0 */
 
-/* Runs a request from an Envelope. It has no connection. `done` gets its whole response, header and body, which is valid only during
- * that call. `outer` and the fields of `origin` must stay valid until then. `done` doesn't run after an error: E_INVALID_REQUEST (the
- * API isn't served there), E_UNSUPPORTED_VERSION, E_THROTTLING_QUOTA_EXCEEDED (audit_backlog.h), or a decoding error. */
+/* request_run_embedded() runs the request `frame`, which a broker has forwarded inside the Envelope request
+ * `outer`. This struct describes the client that has sent the inner request. The inner request has no
+ * connection.
+ *
+ * `done` gets the whole inner response, header and body, which is valid only during that call. `outer` and
+ * the fields of `origin` must stay valid until then. `done` isn't called if the function returns an error:
+ * E_INVALID_REQUEST (the API isn't served there), E_UNSUPPORTED_VERSION, E_THROTTLING_QUOTA_EXCEEDED
+ * (audit_backlog.h), or a decoding error. */
 struct request_origin {
     int32_t time_left_ms;
     const struct principal *principal;
     const struct addr *peer;
-    const struct handler *(*serves)(int16_t api_key); /* NULL: not served */
+    const struct handler *(*serves)(int16_t api_key); /* returns NULL if the API isn't served */
 };
 typedef void (*request_embedded_done)(struct request *outer, const struct request *inner, enum err err,
                                       struct slice response);
@@ -160,49 +204,60 @@ enum err request_run_embedded(struct request *outer, struct slice frame, const s
                               request_embedded_done done);
 bool request_is_embedded(const struct request *r); /* true if another broker forwarded it for a client */
 
-/* Runs a struct local_request (net/client/local_request.h), whose `server` is this loop's struct net_loop. It has no connection, its
- * listener has no name, and it uses the cluster's memory. */
+/* Runs a request that this node sends to itself. `call` is in a struct local_request
+ * (net/client/local_request.h), whose `server` is this loop's struct net_loop. The request has no connection,
+ * and its listener has no name. Its memory counts in the budget for requests between nodes (budget.h). */
 void request_run_local(struct msg *call);
 
-/* The client's library, as its connection's first ApiVersions has named it. Long texts are cut. Both are "unknown" until then. */
+/* The name and version of the client's library, from the first ApiVersions request of the connection. Long
+ * texts are truncated. Both are "unknown" until that request has arrived. */
 struct client_software {
     char name[64], version[64];
 };
 void request_set_software(struct request *r, struct slice name, struct slice version);
 struct client_software request_software(const struct request *r);
 
-/* Binds a connection to an object such as a broker or a peer; once for each connection. `cut` runs on the
- * request's loop when the connection has closed; then the owner may free the binding. */
+/* Ties a connection to an object, such as a broker or a peer, that must learn when the connection closes. A
+ * connection can be bound only once. `cut` runs on the request's loop when the connection has closed. After
+ * that, the owner may free the binding. */
 struct conn_binding {
     void (*cut)(struct conn_binding *binding);
     struct conn *conn; /* set by request_bind_connection() */
 };
-/* r->conn must exist and be unbound */
+/* Ties the request's connection to `binding`. r->conn must exist, and must have no binding yet. */
 void request_bind_connection(struct request *r, struct conn_binding *binding);
-/* Closes the connection. `cut` runs later, not inside this call. */
+/* Closes the bound connection. The binding's `cut` runs later, not inside this call. */
 void conn_binding_close(struct conn_binding *binding);
 bool request_is_bound(const struct request *r);
-/* The binding of the request's connection if its `cut` is this one, else NULL. */
+/* Returns the binding of the request's connection, if the binding's `cut` callback is `kind`. Otherwise
+ * returns NULL. */
 struct conn_binding *request_binding(const struct request *r, void (*kind)(struct conn_binding *binding));
 
-/* Sends `part`, a range of a file, as the value of a `records` field: store the result in that field. The
- * request takes over the reference. For several ranges in one field, attach each, and add up the lengths. */
+/* Arranges that `part`, a range of a file, is sent as the value of a `records` field of the response. Store
+ * the returned slice in that field. The request takes over the reference to the file. For several ranges in
+ * one field, attach each range, and add up the lengths. */
 struct slice request_attach_range(struct request *r, const struct part *part);
 
-/* Returns true if the client may do `op`. Every handler calls this for each resource before it shows or changes it.
- * The audit log gets each refusal, and each permission to create, delete or alter (audit.c). The message beside an
- * authorization error in the response names the denied right (refusal.h). */
+/* Returns true if the client may do `op` to the resource. Every handler calls this for each resource before
+ * showing or changing the resource. Each denial is written to the audit log (audit.c), and so is each
+ * permission to create, delete or alter. After a denial, the error message in the response names the denied
+ * operation (refusal.h). */
 bool authorize(const struct request *r, enum acl_operation op, enum acl_resource type, struct slice name);
-/* The same for creating or deleting a topic: permission for the topic or for the whole cluster is enough. */
+/* Like authorize(), for creating or deleting a topic: an ACL for either the topic or the whole cluster is
+ * enough. */
 bool authorize_topic_or_cluster(const struct request *r, enum acl_operation op, struct slice topic);
-/* False: authorize() would refuse any change, because its user has too many audit lines waiting. Always true if the API is AUDITED. */
+/* Returns false if the request's user has too many lines waiting to be written to the audit log, so that
+ * authorize() would refuse any change. Always returns true for an API with the trait AUDITED, whose requests
+ * wait for the audit log instead. */
 bool request_may_change(const struct request *r);
-/* authorize() without the audit log, for cases in which a refusal only leaves something out or another permission is enough. */
+/* Like authorize(), but writes nothing to the audit log. Use it where a denial only leaves something out of
+ * the response, or where another permission would also be enough. */
 bool may(const struct request *r, enum acl_operation op, enum acl_resource type, struct slice name);
-/* Counts `amount` against the client's quota. If the quota is exceeded, it sets r->throttle_ms, and the client must wait. */
+/* Counts `amount` against the client's quota `name`. If the quota is exceeded, this sets r->throttle_ms, and
+ * the client must wait. */
 void request_use_quota(struct request *r, const char *name, int64_t amount);
-/* Client quotas don't apply to this request between brokers: its time isn't counted, and it doesn't wait. Its handler calls
- * this once the request is authorized. */
+/* Marks the request as one between brokers, to which client quotas don't apply: its time isn't counted, and
+ * it isn't throttled. The handler calls this once the request is authorized. */
 void request_exempt_from_quota(struct request *r);
 /* Returns true if the client may do `op` to at least one resource of the type. */
 bool may_some(const struct request *r, enum acl_operation op, enum acl_resource type);

@@ -1,23 +1,26 @@
 /* Decides what a client may do, from the settings and the ACLs of the cluster (metadata/acl.h). Without
- * authorizer.class.name there is no authorizer, and everybody may do everything. Any loop. */
+ * authorizer.class.name there is no authorizer, and everybody may do everything. Any loop may call these
+ * functions. */
 #pragma once
 #include "base/io.h"
 #include "config/config.h"
 #include "metadata/acl.h"
 
 extern const struct principal principal_anonymous;
-/* This broker, in a request to itself. It may do everything. It has no login, so quotas count it as ANONYMOUS. */
+/* The principal of a request that this broker sends to itself. This principal may do everything. It has no
+ * login, so quotas count it as ANONYMOUS. */
 extern const struct principal principal_broker;
 
 struct authorizer {
-    const char *super_users; /* "User:a;User:b"; NULL: none */
+    const char *super_users; /* super.users, as in "User:a;User:b"; NULL if there are none */
     bool allow_everyone;     /* allow.everyone.if.no.acl.found */
 };
 
 /* Reads the settings, which must outlive `a`. Returns false if no authorizer is configured. */
 bool authorizer_init(struct authorizer *a, const struct config *c);
 bool authorizer_is_super_user(const struct authorizer *a, const struct principal *who);
-/* image NULL: this node has none yet, and only super users may do anything. */
+/* Returns true if the super users or the ACLs in `image` allow the operation `q`. `image` is NULL until this
+ * node has loaded the metadata; only super users may do anything then. */
 bool authorizer_allows(const struct authorizer *a, const struct image *image, const struct acl_question *q);
 /* Returns true if the client may do q->op to at least one resource of the type. */
 bool authorizer_allows_some(const struct authorizer *a, const struct image *image,

@@ -1,19 +1,19 @@
-/* ACLs, and the decision whether they allow an operation. The rules are those of Kafka's StandardAuthorizer:
+/* ACLs, and the decision whether they allow an operation. The rules are those of Kafka's StandardAuthorizer.
  *
- *   An ACL allows or denies a principal an operation on a resource, from one address, a range or any. Its pattern is the
- *   resource's name, "*" for all, or the beginning of the name. A denial outweighs every permission. Permission to
- *   READ, WRITE, DELETE or ALTER includes DESCRIBE, and ALTER_CONFIGS includes DESCRIBE_CONFIGS; denials include
- *   nothing.
+ * An ACL allows or denies a principal an operation on a resource, for clients at one address, in a range of
+ * addresses, or anywhere. The ACL's pattern is the resource's name, a prefix of the name, or "*" for all
+ * resources. A denial outweighs every permission. Permission to READ, WRITE, DELETE or ALTER includes
+ * DESCRIBE, and permission to ALTER_CONFIGS includes DESCRIBE_CONFIGS. A denial includes no other operation.
  *
- * Loop: any loop, on an image that is held.
- * Cost: a decision searches an index in the image. ACLs of other principals don't slow it down. */
+ * Loop: any loop, while somebody holds a reference to the metadata image.
+ * Cost: a decision searches an index in the image, so the ACLs of other principals don't slow it down. */
 #pragma once
 #include "base/text/ip.h"
 #include "metadata/pmap.h"
 #include "metadata/record.h"
 #include "proto/records/AccessControlEntryRecord.h"
 
-/* Kafka's numbers. */
+/* The operations that an ACL can allow or deny. The numbers are Kafka's. */
 enum acl_operation {
     OP_ANY = 1, /* in filters only */
     OP_ALL,
@@ -44,7 +44,8 @@ enum acl_resource {
 enum acl_pattern { ACL_ANY_PATTERN = 1, ACL_MATCH, ACL_LITERAL, ACL_PREFIXED };
 enum acl_permission { ACL_ANY_PERMISSION = 1, ACL_DENY, ACL_ALLOW };
 
-/* Kafka's names of these numbers: READ, TOPIC, LITERAL, ALLOW. NULL: there is no such number. */
+/* These return Kafka's name for a value of the four enums above, such as "READ", "TOPIC", "LITERAL" or
+ * "ALLOW". They return NULL for an unknown number. */
 const char *acl_operation_name(int number);
 const char *acl_resource_name(int number);
 const char *acl_pattern_name(int number);
@@ -54,11 +55,14 @@ const char *acl_permission_name(int number);
 struct principal {
     struct slice type;
     struct slice name;
-    bool by_token;       /* it has logged in with a delegation token */
-    bool is_this_broker; /* only principal_broker has it: no login and no message can set it */
+    bool by_token; /* the client has logged in with a delegation token */
+    /* True only in the constant principal_broker, with which this broker acts itself. No login and no message
+     * can set it. */
+    bool is_this_broker;
 };
 struct slice principal_join(struct slice type, struct slice name, struct arena *a);
-struct principal principal_split(struct slice text); /* at the first colon; without one the type is empty */
+/* Splits a text such as "User:alice" at the first colon. If the text has no colon, the type is empty. */
+struct principal principal_split(struct slice text);
 
 struct image;
 struct image_acl {
@@ -66,21 +70,23 @@ struct image_acl {
     struct AccessControlEntryRecord acl;
     struct principal who;
     bool any_host;
-    bool host_known; /* false: the ACL's host is neither an address nor a range, so it matches no client */
+    /* False if the ACL's host is neither an address nor a range; it then matches no client. */
+    bool host_known;
     struct ip_range hosts;
-    /* Keys in the image's three maps of ACLs. Their bytes follow this struct, so a search reads them with it. */
+    /* The ACL's keys in the image's three maps of ACLs. The bytes of the keys follow this struct in memory,
+     * so a search loads them together with the struct. */
     struct slice id_key, name_key, rule_key;
 };
 
 struct acl_question {
     struct principal who;
-    const uint8_t *ip; /* 16 bytes; NULL: any address will do */
+    const uint8_t *ip; /* the client's address, in 16 bytes; NULL matches the host of every ACL */
     enum acl_operation operation;
     enum acl_resource type;
     struct slice name;
 };
 enum acl_result {
-    ACL_NO_MATCH, /* no ACL allows or denies it */
+    ACL_NO_MATCH, /* no ACL allows or denies the operation */
     ACL_ALLOWED,
     ACL_DENIED
 };
@@ -90,11 +96,12 @@ bool acl_allows_some(const struct image *i, const struct acl_question *q);
 /* Returns true if the resource has an ACL, for any principal. */
 bool acl_exists(const struct image *i, enum acl_resource type, struct slice name);
 
-/* The filter of a DescribeAcls or DeleteAcls request. Null texts match everything. */
+/* The filter of a DescribeAcls or DeleteAcls request. A null `resource`, `principal` or `host` matches
+ * everything. */
 struct acl_filter {
     int8_t resource_type, pattern, operation, permission;
     struct slice resource, principal, host;
 };
 bool acl_matches(const struct acl_filter *f, const struct AccessControlEntryRecord *a);
-/* Returns true if the image has an equal ACL. */
+/* Returns true if the image already has an ACL that equals `a`. */
 bool acl_has_duplicate(const struct image *i, const struct AccessControlEntryRecord *a);

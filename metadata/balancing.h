@@ -1,15 +1,20 @@
-/* What the balancer (broker/control/balancer) keeps in the metadata, and its decision. All of it is in cluster-wide settings, which Kafka
- * stores and ignores.
+/* The balancer (broker/control/balancer) reassigns partitions to even out the brokers' load. This header has
+ * the state that the balancer keeps in the metadata, and the controller's decision that carries out the
+ * balancer's plan. All of the state is in cluster-wide settings, which Kafka stores and ignores.
  *
- * balancer.moves lists the reassignments that the balancer has begun, its *own moves*. The version comes first, and then a word for each:
+ * An *own move* is a reassignment that the balancer has begun, as opposed to one that an operator has begun.
+ * The setting balancer.moves lists the own moves. Its value is the version of the format, and then one entry
+ * for each move:
  *
  *     v1 TOPIC_ID:PARTITION:FROM:TO:REASON:BEGIN_MS …
  *
  * Loop:   any.
- * Always: 1. An entry commits with its reassignment. Only decide_balancing() adds one, and an operator's reassignment of its partition removes it.
- *         2. An entry counts only while its partition is being reassigned from broker FROM to broker TO, with no other change.
- *            Any other reassignment is the operator's. So an outdated entry does no harm.
- *         3. A list of another version counts as empty, and a malformed entry as absent. */
+ * Always:
+ * 1. An entry commits together with its reassignment. Only decide_balancing() adds entries. When an operator
+ *    reassigns the partition, the entry is removed.
+ * 2. An entry counts only while its partition is being reassigned from broker FROM to broker TO, with no
+ *    other change. Any other reassignment counts as the operator's. So an outdated entry does no harm.
+ * 3. A list with another version counts as empty, and a malformed entry counts as absent. */
 #pragma once
 #include "metadata/controller.h"
 
@@ -24,52 +29,67 @@ struct own_move {
     struct uuid topic;
     int32_t index;
     int32_t from, to;
-    int8_t reason;    /* enum balance_reason, or one of a later version */
-    int64_t begin_ms; /* wall clock; it is only shown */
+    int8_t reason;    /* an enum balance_reason, or a value that only a later version of weir knows */
+    int64_t begin_ms; /* when the move began, on the wall clock; only for display */
 };
 struct own_moves {
     VECTOR(struct own_move);
 };
 
-struct slice own_moves_text(const struct image *image);                 /* empty or null: there is no entry */
-struct own_moves own_moves_decode(struct arena *a, struct slice text);  /* at most OWN_MOVES_MAX */
-struct slice own_moves_encode(struct arena *a, struct own_moves moves); /* null if there are none */
-bool own_move_is_running(const struct image *image, const struct own_move *m); /* invariant 2 */
-/* False for a running move that only waits: its partition has no leader, or its new replica has every committed record. */
+/* Returns the value of the setting balancer.moves, which is empty or null if no move is listed. */
+struct slice own_moves_text(const struct image *image);
+/* Parses a value of balancer.moves. Returns at most OWN_MOVES_MAX moves. */
+struct own_moves own_moves_decode(struct arena *a, struct slice text);
+/* Returns the value of balancer.moves that lists these moves, or a null slice if there are no moves. */
+struct slice own_moves_encode(struct arena *a, struct own_moves moves);
+/* Returns true while the move's partition is being reassigned from m->from to m->to, with no other change
+ * (invariant 2). */
+bool own_move_is_running(const struct image *image, const struct own_move *m);
+/* Returns true if a running move is copying records. Returns false if the move only waits, because its
+ * partition has no leader, or because its new replica already has every committed record. */
 bool own_move_is_copying(const struct image *image, const struct own_move *m);
-/* True if p's reassignment has an entry. */
+/* Returns true if the balancer has begun the partition's current reassignment, that is, if balancer.moves
+ * lists it. */
 bool own_move_find(const struct image *image, const struct record_partition *p);
 
 struct ids leaving_brokers_decode(struct slice text, int32_t to[LEAVING_BROKERS_MAX]);
 bool broker_is_leaving(const struct image *image, int32_t id);
-/* True for the four settings above, and for balancer.holds. They record the state of this one cluster, and mean nothing in another. */
+/* Returns true for balancer.moves, balancer.leaving.brokers, balancer.initial.mode, cluster.growing and
+ * balancer.holds. These settings record the state of this one cluster, and mean nothing in another
+ * cluster. */
 bool setting_is_balancer_state(struct slice name);
 
 /* ---- the decision (decide/balancing.c) ---- */
 
-/* It was planned on an older image, and is left out if its partition has changed since. */
+/* One change of one partition that the balancer has planned. The plan was made on older metadata, so the
+ * controller skips the step if the partition's epoch is no longer `partition_epoch`. */
 struct balancing_step {
-    struct own_move move; /* from and to are -1 if only the order changes */
+    struct own_move move; /* `from` and `to` are -1 if only the order of the replicas changes */
     int32_t partition_epoch;
-    struct ids replicas; /* empty: the move is to be cancelled */
+    /* The partition's new replicas; an empty list cancels the partition's running move. */
+    struct ids replicas;
 };
 
 struct balancing {
     VECTOR(struct balancing_step) steps; /* at most BALANCING_STEPS_MAX */
-    int copies_max;                      /* no move begins while so many copy */
-    int32_t retired; /* this broker is unregistered if it is leaving, fenced and empty; -1: none */
+    int copies_max;                      /* no move begins while this many moves are copying records */
+    /* A broker to unregister, or -1. It is unregistered only if it is listed as leaving, is fenced, and has
+     * no replicas. */
+    int32_t retired;
 };
 
 struct balancing_done {
     struct own_moves begun, finished, cancelled;
-    struct own_moves stuck; /* a cancellation would have put records at risk */
+    struct own_moves stuck; /* moves that weren't cancelled, because that would have put records at risk */
     int reordered;
     bool has_unregistered;
 };
 
-/* Writes the list, unless the tip has the same. */
+/* Writes a record that sets balancer.moves to `moves`, unless the setting already has that value in `tip`. */
 void own_moves_emit(const struct image *tip, struct own_moves moves, struct ctl_out *o);
 
-/* Takes the steps that are still safe, and removes the entries and holds that no longer count. A partition gets its preferred leader when it is
- * reordered, and when its move has finished. in: struct balancing; out: struct balancing_done, zeroed. */
+/* Carries out one round of the balancer. Takes the planned steps that are still safe, and removes the
+ * outdated entries of balancer.moves and balancer.holds. A partition gets its preferred leader when its
+ * replicas are reordered, and when its move has finished. `in` is a struct balancing, and `out` is a zeroed
+ * struct balancing_done. */
 void decide_balancing(const struct image *tip, const void *in, void *out, struct ctl_out *o);

@@ -1,28 +1,41 @@
-/* What brokers report in their heartbeats about their own health, as the active controller knows it. It lives in memory only: a new
- * controller learns it from the next heartbeats. It is an input of decisions (ctl_rules.health); change.h says what follows from it.
+/* A broker may be alive, and still be unable to serve a partition well. So brokers report their problems in
+ * their heartbeats: full or hanging disks, damaged replicas, and leaders that they can't reach. This module
+ * keeps those reports on the active controller, in memory only. A new controller learns them from the next
+ * heartbeats. The controller's decisions read the reports (ctl_rules.health), and decide/change.h says how
+ * they change leaders and ISRs.
  *
- * A cut is one broker's report that it can't fetch from another. It doesn't say which of the two is at fault. So the broker that takes part
- * in more cuts is blamed, and on a tie the one that reports. A broker that is cut off from all others takes part in every cut, so its own
- * reports never put the blame on another. Only cuts between active brokers count.
+ * A *cut* is one broker's report that it can't fetch from another broker. A cut doesn't say which of the two
+ * brokers is at fault. So the broker that takes part in more cuts is blamed, and on a tie the broker that
+ * reports. For example, if brokers 2 and 3 can't fetch from broker 1, broker 1 is blamed. A broker that is
+ * cut off from all others takes part in every cut, so its own reports never put the blame on another broker.
+ * Only cuts between active brokers (unfenced, and not shutting down) count.
  *
- * 1. Each heartbeat replaces the broker's last report. A report ends with its broker epoch.
- * 2. A node stores its vote before it learns of a new controller, so a hanging disk keeps it from reporting. Therefore a broker joins no
- *    ISR before its first report, and its directories count as hanging once that report is overdue.
- * 3. A replica's health doesn't depend on the partition's leader or ISR, except that only a leader blocks. So nothing swings back.
+ * 1. Each heartbeat replaces the broker's last report. A report is forgotten when the broker's epoch changes.
+ * 2. A node stores its Raft vote before it learns of a new controller, so a hanging disk can keep the node
+ *    from reporting at all. Therefore a broker joins no ISR before its first report, and its directories
+ *    count as hanging once that first report is overdue.
+ * 3. A replica's health doesn't depend on the partition's leader or ISR, except that only a leader can be
+ *    HEALTH_BLOCKING. So a change of the leader or the ISR never causes the opposite change.
  *
- * Loop: the control loop. The queries accept NULL, which means that all brokers are healthy. */
+ * Loop: the control loop. The queries accept a NULL struct broker_health, which means that all brokers are
+ *       healthy. */
 #pragma once
 #include "metadata/image.h"
 
-enum { DAMAGED_REPLICAS_MAX = 1000, UNVERIFIED_REPLICAS_MAX = 1000 }; /* in one heartbeat */
+/* The most damaged replicas, and the most unverified replicas, that one heartbeat can list. */
+enum { DAMAGED_REPLICAS_MAX = 1000, UNVERIFIED_REPLICAS_MAX = 1000 };
 
-/* From best to worst. */
+/* How well a replica can serve its partition, from best to worst. */
 enum replica_health {
     HEALTH_GOOD,
-    HEALTH_DAMAGED,  /* it takes appends, but can't serve some of its records */
-    HEALTH_BLOCKING, /* damaged, and a follower can't catch up because it needs these records */
-    HEALTH_CUT_OFF,  /* its broker is blamed for a cut that another replica reports */
-    HEALTH_UNWRITABLE /* it is offline, its log directory is full or hangs, or its broker's first report is overdue */
+    HEALTH_DAMAGED,  /* the replica accepts appends, but can't serve some of its records */
+    HEALTH_BLOCKING, /* a damaged leader whose follower can't catch up without the damaged records */
+    /* Another replica can't fetch from this replica's broker, and this replica's broker is blamed for
+     * that. */
+    HEALTH_CUT_OFF,
+    /* The replica is offline, its log directory is full or hangs, or its broker's first health report is
+     * overdue. */
+    HEALTH_UNWRITABLE
 };
 
 struct listed_replica {
@@ -41,7 +54,8 @@ struct broker_health;
 
 struct broker_health *health_new(struct heap *h);
 void health_drop(struct broker_health *a);
-void health_clear(struct broker_health *a); /* forgets the brokers too, until the next image */
+/* Forgets all reports. Also forgets which brokers exist, until the next health_set_image(). */
+void health_clear(struct broker_health *a);
 
 enum health_news {
     NEWS_NONE,
@@ -49,12 +63,14 @@ enum health_news {
     NEWS_OF_CUTS,
     NEWS_OF_REPLICAS
 };
-/* Call it with each committed image, to keep the list of registered brokers current. Returns true if the set of active ones has changed,
- * or the number of their directories. */
+/* Call this with each committed image, to keep the list of registered brokers current. Returns true if the
+ * set of active brokers has changed, or the number of a broker's log directories. */
 bool health_set_image(struct broker_health *a, const struct image *image);
-/* Notes the report in a heartbeat. Ignores a broker epoch that the last image doesn't have. Returns the most urgent kind of change. */
+/* Stores the health report of a heartbeat, and returns the most urgent kind of change since that broker's
+ * previous report. Ignores a heartbeat whose broker epoch isn't the one in the last image. */
 enum health_news health_note(struct broker_health *a, const struct BrokerHeartbeatRequest *beat);
-/* The reports that are still missing are overdue now. */
+/* Marks each broker that hasn't sent its first report as overdue. The log directories of such a broker count
+ * as hanging. */
 void health_set_overdue(struct broker_health *a);
 
 /* ---- queries ---- */
@@ -63,17 +79,24 @@ bool health_has_problems(const struct broker_health *a);
 /* True if this controller has had no report from the broker yet. */
 bool health_await_report(const struct broker_health *a, int32_t broker);
 bool health_has_writable_dir(const struct broker_health *a, int32_t broker);
-/* The health of the replica that `broker` keeps in `dir`. Of `p` it reads topic, index and replicas. */
+/* Returns the health of the replica of partition `p` that `broker` keeps in the log directory `dir`. Reads
+ * only p->topic, p->index and p->replicas. */
 enum replica_health health_of_replica(const struct broker_health *a, const struct record_partition *p,
                                       int32_t broker, struct uuid dir);
-/* True if the broker has reported, and no damage of this replica. A full list stands for all replicas of the broker, here and below. */
+/* Returns true if the broker has sent a health report, and that report lists no damage of its replica of `p`.
+ * If the report's list of damaged replicas is full, the list may be incomplete, so the result is false for
+ * all replicas of the broker. */
 bool health_is_whole(const struct broker_health *a, const struct record_partition *p, int32_t broker);
-/* The broker's damaged and offline replicas, for another loop. */
+/* Returns a copy, in `arena`, of the list of the broker's damaged and offline replicas, so that another loop
+ * can read it. */
 struct listed_replicas health_copy_damaged(const struct broker_health *a, int32_t broker,
                                            struct arena *arena);
-/* That is no problem: after an upgrade all replicas are unverified. */
+/* Returns true if the broker reports its replica of `p` as unverified: no manifest (log/manifest.h) proves
+ * yet that the log is complete. If the report's list is full, all replicas of the broker count as unverified.
+ * An unverified replica isn't unhealthy: after an upgrade, all replicas are unverified. */
 bool health_is_unverified(const struct broker_health *a, const struct record_partition *p, int32_t broker);
 /* True if `follower` reports that it can't fetch from `leader`. */
 bool health_has_cut(const struct broker_health *a, int32_t follower, int32_t leader);
-/* Counts the cuts that the broker reports, and those that others report about it. */
+/* Returns the number of reports "I can't fetch from that broker" that involve `broker`: those that it makes,
+ * and those that others make about it. */
 int health_count_cuts(const struct broker_health *a, int32_t broker);

@@ -1,27 +1,40 @@
-/* The controller as a pure state machine: requests go in, record batches and responses come out.
+/* The logic of the KRaft controller (KIP-631), as a state machine without I/O. Requests such as CreateTopics
+ * go in. Batches of metadata records, and responses, come out.
+ *
+ * Words:
+ * - A *decision* is a pure function that handles one request: it reads the metadata, and writes records and a
+ *   response.
+ * - A batch is *in flight* from when it is proposed to the quorum until it has committed.
+ * - `image` is the committed metadata (image.h). The *tip* is `image` plus all records that haven't committed
+ *   yet.
  *
  *   ctl_submit ─► waiting ─► ctl_decide_waiting: decide, replay on the tip, ─► in flight ─► ctl_on_committed:
- *                            propose at most 1,000 records                                  move the image, send responses
+ *                            propose at most 1,000 records                                  advance `image`, send responses
  *
- * 1. `image` is the committed metadata. `tip` is `image` plus all batches in flight plus the draft being written.
- *    Requests are decided on the tip.
- * 2. A response is sent when the tip that it was decided on has committed, even if the decision wrote nothing.
- * 3. At most CTL_FLIGHT_MAX batches are in flight. Each keeps the image that it leads to, so a commit only moves
- *    a pointer.
+ * 1. Requests are decided on the tip. The tip includes all batches in flight, and the batch that is being
+ *    filled.
+ * 2. A response is sent only when all records of the tip that its decision saw have committed, even if the
+ *    decision wrote nothing.
+ * 3. At most CTL_FLIGHT_MAX batches are in flight. Each batch keeps the image that results from it, so a
+ *    commit only moves a pointer.
  * 4. A decision that is larger than a batch is sent as several batches, each valid by itself, with no other
- *    decision in between. A long decision works in steps (ctl_pause), one for each turn, so that a turn ends
- *    within 2 ms.
- * 5. If the batches of a decision must apply together or not at all, they become a metadata transaction. `tip`
- *    shows them at once, `image` when the end of the transaction has committed. A new leader first aborts a
- *    transaction that it finds open. There are no transactions below metadata.version 3.6, or while a Kafka broker is registered.
+ *    decision in between. A long decision works in steps (ctl_pause), one step in each turn of the event
+ *    loop, so that a turn ends within 2 ms.
+ * 5. If the batches of a decision must apply together or not at all, they become a metadata transaction
+ *    (KIP-868). The tip shows their changes at once, but `image` only when the end of the transaction has
+ *    committed. A new leader first aborts a transaction that it finds open. There are no transactions below
+ *    metadata.version 3.6, or while a Kafka broker is registered.
  * 6. A request that a broker sends again is decided again, as in Kafka: a repeated CreateTopics gets
  *    E_TOPIC_ALREADY_EXISTS.
- * 7. When leadership is lost, the tip falls back to `image`, and all waiting requests end with E_NOT_CONTROLLER.
- * 8. The requests of nodes are decided before those of clients, each kind in the order of its arrival.
+ * 7. When this node stops leading the quorum, the tip falls back to `image`, and all waiting requests end
+ *    with E_NOT_CONTROLLER.
+ * 8. The requests of nodes are decided first, in the order of their arrival. Then come the requests of
+ *    clients, whose users take turns.
  *
- * Loop:   the control loop. Callbacks run inside ctl_decide_waiting(), ctl_on_committed() and ctl_on_leadership_lost(). They may call
- *         ctl_submit(), nothing else of this file.
- * Memory: requests are embedded in their owners and lent, with in, out and arena, until `done`. */
+ * Loop:   the control loop. Callbacks run inside ctl_decide_waiting(), ctl_on_committed() and
+ *         ctl_on_leadership_lost(). A callback may call ctl_submit(), but no other function of this file.
+ * Memory: the caller owns a struct ctl_request. The request, with its `in`, `out` and `arena`, must stay
+ *         valid until its `done` is called. */
 #pragma once
 #include "base/containers/list.h"
 #include "base/containers/vector.h"
@@ -43,90 +56,113 @@ struct reported_logs;
 /* One setting of a topic in the response to CreateTopics. */
 struct ctl_topic_config {
     struct slice name;
-    struct slice value;      /* static or default; may be null */
-    int8_t source;           /* 4 STATIC_BROKER_CONFIG, 5 DEFAULT_CONFIG */
-    const char *broker_name; /* the broker's setting that dynamic broker configs may set; NULL: none */
+    struct slice value; /* the value from the static settings, or else the default; may be null */
+    int8_t source;      /* where `value` comes from: 4 is STATIC_BROKER_CONFIG, 5 is DEFAULT_CONFIG */
+    /* The name of the broker setting whose dynamic value serves as the default of this topic setting. NULL if
+     * there is no such broker setting. */
+    const char *broker_name;
     bool sensitive;
 };
 
-/* What decisions need to know about settings and defaults. The broker provides it: constant data and pure functions. */
+/* What the controller's decisions need to know beside the metadata: the node's settings, the rules for valid
+ * settings, and the brokers' reports. The broker's code fills this struct. Its functions are pure. */
 struct ctl_rules {
     const void *arg;
     const char *cluster_id;     /* from meta.properties */
-    int32_t node_id;            /* whose dynamic settings apply to defaults */
+    int32_t node_id;            /* this node's id: its dynamic broker settings serve as defaults for topics */
     int32_t default_partitions; /* num.partitions */
     int32_t default_replication_factor;
     bool delete_topics;       /* delete.topic.enable */
-    int kraft_version;        /* the current one of the quorum */
+    int kraft_version;        /* the quorum's current kraft.version */
     int32_t mutation_burst_s; /* controller.quota.window.num times controller.quota.window.size.seconds */
-    size_t memory_max;        /* for the metadata on one node: reserve_memory() in decide.h; 0: no limit */
-    int64_t hold_ms;          /* balancer.hold.ms as of now; 0 if the cluster doesn't use the balancer */
-    const struct broker_health *health; /* as of now; they may change between the steps of a decision */
-    const struct reported_logs *logs;   /* likewise */
-    /* Checks that the resource type has this setting and that the value is valid (null: unset). After an error such as E_INVALID_CONFIG
-     * or E_INVALID_REQUEST, `why` has Kafka's message. */
+    /* The most bytes of memory that the metadata may take on one node, or 0 for no limit. reserve_memory() in
+     * decide.h enforces it. */
+    size_t memory_max;
+    int64_t hold_ms; /* the current balancer.hold.ms; 0 if the cluster doesn't use the balancer */
+    /* What brokers currently report about their disks and replicas. It may change between the steps of a
+     * decision. */
+    const struct broker_health *health;
+    /* What brokers currently report about their logs of leaderless partitions. It too may change between
+     * steps. */
+    const struct reported_logs *logs;
+    /* Checks that the resource type has this setting, and that the value is valid. A null value means that
+     * the setting is being unset. After an error such as E_INVALID_CONFIG or E_INVALID_REQUEST, `why` has
+     * Kafka's message. */
     enum err (*check)(const void *arg, enum config_resource type, struct slice resource, struct slice name,
                       struct slice value, char *why, size_t capacity);
     /* True if the setting is a list, for which APPEND and SUBTRACT are allowed. */
     bool (*is_list)(const void *arg, enum config_resource type, struct slice name);
-    /* The value if none is set on the resource itself: static or default; may be null. */
+    /* Returns the value that applies if the resource itself doesn't set one: the static setting, or else the
+     * default. May return null. */
     struct slice (*fallback)(const void *arg, enum config_resource type, struct slice name);
-    /* Checks all settings of a resource together. May be NULL. */
+    /* Checks that all `n` settings of a resource are valid in combination. This callback may be NULL. */
     enum err (*check_all)(const void *arg, enum config_resource type, struct slice resource,
                           const struct slice *names, const struct slice *values, int n, char *why,
                           size_t capacity);
-    /* The rows are in the order of their names. Returns false if there is no such row. */
+    /* Describes topic setting number `row` in `out`. The settings are numbered in the order of their names.
+     * Returns false if there is no such row. */
     bool (*topic_config)(const void *arg, int row, struct ctl_topic_config *out);
 };
 
 struct ctl_record {
     struct meta_record record;
-    bool glued; /* must be in the same batch as the record before */
+    bool glued; /* true if this record must be in the same batch as the previous record */
 };
 
-/* The user who owns what a decision adds (kinds/owners.c). */
+/* The user in whose memory account the metadata counts that a decision adds (kinds/owners.c). */
 struct ctl_user {
-    struct slice name; /* null: the common account */
+    struct slice name; /* null for the common account, which belongs to no user */
     enum user_rank rank;
 };
 
-/* The inputs of a decision beside the tip and the request, and its records. */
+/* The context of one decision of the controller. It has the inputs other than the metadata and the request,
+ * such as the time, and it collects the records that the decision writes. */
 struct ctl_out {
     const struct ctl_rules *rules;
     struct ctl_user user;
-    struct arena *arena; /* for the response; the request's own */
+    struct arena *arena; /* the request's arena, for the response */
     struct arena *work;  /* for records and temporary data; emptied before each step */
-    int64_t now_ms;      /* wall clock */
-    int64_t base_offset; /* of the first record */
-    int32_t epoch;       /* of the quorum */
-    int16_t version;     /* of the request */
-    uint8_t seed[16];    /* random, new for each decision; for topic ids */
+    int64_t now_ms;      /* the time on the wall clock */
+    int64_t base_offset; /* the offset that the first record of this step gets in the metadata log */
+    int32_t epoch;       /* the quorum's leader epoch */
+    int16_t version;     /* the API version of the request */
+    uint8_t seed[16];    /* random bytes, new for each decision; topic ids are made from them */
     uint64_t drawn;
-    VECTOR(struct ctl_record) records; /* of this step, in `work` */
-    int cost;                          /* other work of this step, in units of one record */
-    size_t reserved;                   /* memory for this step's records, which the tip doesn't have yet */
-    bool no_memory;                    /* a change was refused for lack of memory */
-    bool is_restore;                   /* the decision may store any setting, and use all memory */
-    void *state;                       /* kept between the steps of a long decision, from `arena` */
-    bool more;                         /* call the decision again */
-    struct quota_spending *quota;      /* controller_mutation_rate of the client; NULL: there is no limit */
-    /* Set in the first step: all records apply together or not at all, even if they need several batches. The text names the purpose.
-     * (Below METADATA_VERSION_BEGIN_END each batch applies by itself.) */
+    VECTOR(struct ctl_record) records; /* the records that this step has written; allocated in `work` */
+    /* The step's work other than writing records; 1 is as much as one record. */
+    int cost;
+    /* Bytes that reserve_memory() has granted for this step's records. The metadata that the decision reads
+     * doesn't include those records yet. */
+    size_t reserved;
+    bool no_memory;  /* a change was refused for lack of memory */
+    bool is_restore; /* the decision may store any setting, and use all memory */
+    /* What a long decision keeps between its steps; allocated in `arena`. */
+    void *state;
+    bool more; /* the decision isn't finished, and is to be called for another step */
+    /* The client's controller_mutation_rate quota; NULL if the client has none. */
+    struct quota_spending *quota;
+    /* A decision sets this in its first step if all its records must apply together or not at all, even if
+     * they need several batches. The text says what the records are for, and names the metadata transaction.
+     * Below METADATA_VERSION_BEGIN_END there are no transactions, and each batch applies by itself. */
     const char *together;
 };
-/* Returns true if this step has done enough work. The decision must then return. It is called again on a tip
- * that includes its records; only `state` is kept. */
+/* Returns true if the current step of a long decision has done enough work. The decision must then return.
+ * The controller calls the decision again later, with metadata that includes the records written so far.
+ * Between the steps, only o->state is kept. */
 static inline bool ctl_pause(struct ctl_out *o)
 {
     o->more = o->records.n + o->cost >= CTL_STEP_MAX;
     return o->more;
 }
-/* Appends a zeroed record, valid until the next call. glued: it must be in the same batch as the previous record. */
+/* Adds a zeroed record to the decision's output, and returns it for the caller to fill. The pointer is valid
+ * until the next call. If `glued` is true, the record must be in the same batch as the previous record. */
 struct meta_record *ctl_emit(struct ctl_out *o, enum record_type type, bool glued);
 uint64_t ctl_random(struct ctl_out *o);
 struct uuid ctl_random_uuid(struct ctl_out *o);
 
-/* Reads `tip` and `in` (a generated request), writes `out` (its response, with defaults) and records. Pure. */
+/* A decision: a pure function that handles one request. It reads the request `in` (a generated struct) and
+ * `tip`, which is the newest metadata, including uncommitted records. It fills in the response `out`, which
+ * arrives with its default values, and adds metadata records to `o`. */
 typedef void (*ctl_decide_fn)(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 
 struct ctl_request {
@@ -136,84 +172,112 @@ struct ctl_request {
     void *out;
     int16_t version;
     struct ctl_user user;
-    const struct quota_client *client; /* its controller_mutation_rate applies; NULL: no quota applies */
-    const uint8_t *client_ip;          /* the 16 bytes of that client's address */
-    const char *cause;                 /* why the controller itself asks for it; may be NULL */
-    bool of_client;                    /* it waits behind the requests of nodes */
-    int cost;                          /* the work of reading it, in units of one record */
-    bool quota_permissive;             /* changes are counted, but never refused */
-    bool quota_strict;                 /* otherwise they are refused in old versions of the request too */
-    struct arena *arena;               /* memory for the response */
-    /* E_OK: `out` is the response. E_NOT_CONTROLLER: this node doesn't lead. E_NOMEM: the arena's allowance is exceeded. The step that
-     * exceeded it writes nothing, and a transaction of earlier steps is aborted. */
+    /* The client whose controller_mutation_rate applies; NULL if no quota applies. */
+    const struct quota_client *client;
+    const uint8_t *client_ip; /* the 16 bytes of the client's IP address */
+    /* For a request that the controller makes itself: the reason; may be NULL. */
+    const char *cause;
+    /* The request comes from a client, so it waits behind the requests of nodes. */
+    bool of_client;
+    /* The work of reading the request; 1 is as much as writing one record. */
+    int cost;
+    /* The changes count against the client's quota, but are never refused for it. */
+    bool quota_permissive;
+    /* An exhausted quota refuses changes even in old versions of the request, which otherwise are only
+     * delayed. `quota_permissive` overrides this. */
+    bool quota_strict;
+    struct arena *arena; /* memory for the response */
+    /* Called when the request has ended. With E_OK, `out` is the response. E_NOT_CONTROLLER means that this
+     * node isn't the active controller. E_NOMEM means that the request's arena has exceeded its memory
+     * allowance: the step that exceeded it writes no records, and a metadata transaction that earlier steps
+     * have begun is aborted. */
     void (*done)(struct ctl_request *r, enum err err);
-    /* The controller sets these. */
-    enum err err;  /* for `done` */
-    int64_t after; /* this offset must commit first */
-    bool changed;  /* the response reports a change; images from offset `after` on have it */
+    /* The controller sets the fields below. */
+    enum err err;  /* the result that `done` gets */
+    int64_t after; /* the response waits until this offset of the metadata log has committed */
+    bool changed;  /* the decision has written records; images from offset `after` on include them */
 };
 
-/* A batch in flight. Its bytes are one record batch with base offset and epoch. */
+/* A batch of metadata records that was proposed to the quorum, and hasn't committed yet. `bytes` is one Kafka
+ * record batch, whose base offset and epoch are already set. */
 struct ctl_batch {
     int64_t base_offset;
     int64_t last_offset;
     struct bytes bytes;
     struct image *image; /* the metadata with this batch applied */
-    int slot;            /* 0 .. CTL_FLIGHT_MAX-1: the caller has as many quorum entries */
+    int slot;            /* 0 .. CTL_FLIGHT_MAX-1; the caller keeps one entry for the quorum for each slot */
     bool busy;
 };
 
 struct ctl_ops {
-    /* Starts making the batch durable; its bytes are lent until ctl_on_committed() or ctl_on_leadership_lost(). */
+    /* Asks the quorum to append and commit the batch. The batch's bytes stay valid until ctl_on_committed()
+     * or ctl_on_leadership_lost(). */
     void (*propose)(void *arg, struct ctl_batch *b);
     void (*random)(void *arg, uint8_t seed[16]);
-    void (*no_memory)(void *arg); /* a request was refused for lack of memory; may be NULL */
-    /* These two follow each decision, and may be NULL. `before` is the metadata that the record is about to change. */
+    void (*no_memory)(void *arg); /* called when a request was refused for lack of memory; may be NULL */
+    /* Called for each record that a decision writes, so that the caller can observe the changes. `before` is
+     * the metadata that the record is about to change. May be NULL. */
     void (*record)(void *arg, const struct ctl_request *r, const struct image *before,
                    const struct meta_record *record);
-    /* It has its `err`, and its records end at `after`. */
+    /* Called when a request is decided, before its records have committed. r->err is set, and the records end
+     * at offset r->after. May be NULL. */
     void (*decided)(void *arg, const struct ctl_request *r);
 };
 
 struct controller;
 struct controller *ctl_new(struct heap *h, const struct ctl_rules *rules, const struct ctl_ops *ops,
                            void *arg);
-void ctl_drop(struct controller *c);                   /* only while ctl_is_idle() */
-struct free_list *ctl_free_list(struct controller *c); /* step it when idle: free_list_free_some(…, 1000) */
+void ctl_drop(struct controller *c); /* allowed only while ctl_is_idle() */
+/* Returns the list of memory that old images have left to be freed. Call free_list_free_some(…, 1000) on it
+ * when the loop is idle. */
+struct free_list *ctl_free_list(struct controller *c);
 
-/* The committed image, without an open transaction; held by the controller until the next commit. Empty before ctl_load_image(). */
+/* Returns the committed metadata, without the changes of an open metadata transaction. The controller holds a
+ * reference to that image until the next commit. Before ctl_load_image(), the image is empty. */
 struct image *ctl_image(const struct controller *c);
 const struct image *ctl_tip(const struct controller *c);
 
-/* Sets the image when the node starts; takes over the reference. */
+/* Sets the committed metadata when the node starts. The controller takes over the caller's reference to
+ * `image`. */
 void ctl_load_image(struct controller *c, struct image *image);
-/* This node leads now, and the next record gets `next_offset`. */
+/* Tells the controller that this node now leads the quorum, and that the next record gets the offset
+ * `next_offset`. */
 void ctl_become_leader(struct controller *c, int32_t epoch, int64_t next_offset);
-/* The quorum has appended a control batch: the next record gets this offset. Not inside a callback. */
+/* Tells the controller that the quorum has appended a control batch of its own, so that the controller's next
+ * record gets `next_offset`. Don't call this inside a callback. */
 void ctl_skip_control_batch(struct controller *c, int64_t next_offset);
 void ctl_on_leadership_lost(struct controller *c);
 
-/* If this node doesn't lead, `done` may run inside this call. */
+/* Queues the request for a decision. If this node isn't the active controller, the request's `done` may run
+ * inside this call. */
 void ctl_submit(struct controller *c, struct ctl_request *r);
-/* Returns the request to its owner without running `done`; records that it has written stay. false: its
- * decision is still in progress, and `done` will run. */
+/* Withdraws a submitted request, so that its `done` never runs. Records that the request has already written
+ * stay. Returns false if the request is being decided right now: then it isn't withdrawn, and `done` will
+ * run. */
 bool ctl_cancel(struct controller *c, struct ctl_request *r);
-/* Decides waiting requests and proposes at most one batch. true: call again in another turn of the loop. */
+/* Decides waiting requests, and proposes at most one batch to the quorum. Returns true if work is left: call
+ * it again in another turn of the loop. */
 bool ctl_decide_waiting(struct controller *c, int64_t now_ms);
-/* Everything up to `offset` has committed; responses are sent. true: ctl_image() has changed, publish it. */
+/* Tells the controller that the metadata log has committed up to `offset`, and sends the responses that
+ * waited for that. Returns true if ctl_image() has changed; the caller must then publish the new image. */
 bool ctl_on_committed(struct controller *c, int64_t offset);
-/* A transaction is open, so ctl_image() lacks some of what has committed. */
+/* Returns true while a metadata transaction is open. ctl_image() then lacks the records of that transaction,
+ * even those that have committed. */
 bool ctl_in_transaction(const struct controller *c);
-/* A batch of another leader has committed; ctl_image() may have changed. After an error it hasn't. */
+/* Applies a committed batch that another leader of the quorum has written, which may change ctl_image().
+ * After an error, ctl_image() is unchanged, and `why` explains the error. */
 enum err ctl_replay_batch(struct controller *c, struct slice batch, char why[REFUSAL_TEXT_MAX]);
-bool ctl_is_idle(const struct controller *c); /* no request waits, no batch is in flight */
+bool ctl_is_idle(const struct controller *c); /* true if no request waits and no batch is uncommitted */
 
-/* ---- Decisions (decide/): `in` and `out` are the generated structs of that API ----
- * The caller has authorized every resource, and responds itself for those that aren't allowed. */
+/* ---- Decisions (decide/) ----
+ * Each function handles one API. `in` and `out` are the generated structs of that API's request and response.
+ * The caller has authorized every resource in the request, and itself writes the responses for the resources
+ * that aren't allowed. */
 void decide_create_topics(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_delete_topics(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_create_partitions(const struct image *tip, const void *in, void *out, struct ctl_out *o);
-/* The broker that got the request has checked that a BROKER resource names itself or all brokers, and handles BROKER_LOGGER itself. */
+/* Decides AlterConfigs. The broker that got the request has already checked that a BROKER resource names that
+ * broker or all brokers. That broker also handles BROKER_LOGGER resources itself. */
 void decide_alter_configs(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_incremental_alter_configs(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_create_acls(const struct image *tip, const void *in, void *out, struct ctl_out *o);
@@ -222,8 +286,8 @@ void decide_alter_client_quotas(const struct image *tip, const void *in, void *o
 void decide_update_features(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 struct UpdateFeaturesRequest;
 struct UpdateFeaturesResponse;
-/* Returns true if the request has set kraft.version. It isn't complete before the quorum has raised its own
- * level too. */
+/* Returns true if this UpdateFeatures request has set kraft.version. Such a request isn't complete until the
+ * quorum has raised its own kraft.version too. */
 bool features_raised_kraft_version(const struct UpdateFeaturesRequest *req,
                                    const struct UpdateFeaturesResponse *resp);
 void decide_allocate_producer_ids(const struct image *tip, const void *in, void *out, struct ctl_out *o);
@@ -239,62 +303,81 @@ void decide_alter_scram(const struct image *tip, const void *in, void *out, stru
 void decide_restore(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_list_reassignments(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 
-/* A registration with what the active controller knows of the broker from its connections; this isn't in the image. */
+/* The input of decide_broker_registration(): the request, and what the active controller knows from its
+ * connections about the process that is already registered under that broker id. The metadata doesn't have
+ * that knowledge. */
 struct broker_registration {
     const struct BrokerRegistrationRequest *request;
-    /* The registered process still has a liveness connection and a session. If broker_is_restarted() is true, that process was asked to
-     * reconnect, and this field shows whether it did. */
+    /* True if the already registered process still has a session, and a connection for its heartbeats. If
+     * broker_is_restarted() is true, that process was first asked to reconnect, and this field shows whether
+     * it did. */
     bool connected;
-    bool session; /* it has a session, with or without a connection */
+    bool session; /* the already registered process has a session, with or without a connection */
 };
 void decide_broker_registration(const struct image *tip, const void *in, void *out, struct ctl_out *o);
-/* Returns true if a new process registers with a log directory of the registered one. */
+/* Returns true if the request comes from a new process that has one of the log directories of the registered
+ * broker `old`. */
 bool broker_is_restarted(const struct image_broker *old, const struct BrokerRegistrationRequest *req);
 
-/* A heartbeat. A broker may shut down once all active brokers have the records that moved its leaders, which
- * end at offset `leaves_at`. The caller keeps `leaves_at`: it is ctl_request.after of the first heartbeat
- * that wanted a shutdown and got a response with neither is_fenced nor should_shut_down. The caller also keeps
- * the offset that each broker last reported. */
+/* The input of decide_broker_heartbeat(): the request, and what is needed for a controlled shutdown. A broker
+ * may shut down once all active brokers have the metadata records that moved its leaderships away. Those
+ * records end at offset `leaves_at`.
+ *
+ * The caller remembers `leaves_at` between heartbeats. It is ctl_request.after of the first heartbeat that
+ * asked for a shutdown and got a response with neither is_fenced nor should_shut_down. The caller also
+ * remembers the metadata offset that each broker has last reported. */
 struct broker_heartbeat {
     const struct BrokerHeartbeatRequest *request;
-    bool leaving; /* leaves_at is known */
+    bool leaving; /* true if `leaves_at` is set */
     int64_t leaves_at;
-    int64_t lowest_offset; /* of those that active brokers have reported; INT64_MAX: none */
+    /* The lowest metadata offset that an active broker reports; INT64_MAX if none does. */
+    int64_t lowest_offset;
 };
 void decide_broker_heartbeat(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 
-/* Fences a broker that the caller has found dead. out: bool, it was fenced. */
+/* The input of decide_fence_broker(), which fences a broker that the caller has found dead. That decision's
+ * `out` is a bool, which is true if the broker was fenced. */
 struct broker_fence {
     int32_t id;
-    int64_t epoch; /* the epoch that was found dead */
+    int64_t epoch; /* the broker epoch of the process that was found dead */
 };
 void decide_fence_broker(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 
-/* Elects preferred leaders of brokers that lead less than their share, at most `max` in one decision. out: struct
- * balance_done. Kafka's leader.imbalance.per.broker.percentage is `percent`; a value of 0 elects them all. */
+/* The input of decide_balance_leaders(), which gives partitions back to their preferred leaders. One decision
+ * elects at most `max` leaders, and its `out` is a struct balance_done. `percent` is Kafka's
+ * leader.imbalance.per.broker.percentage: a broker gets its partitions back only if others lead more than
+ * this percentage of them. With 0, all preferred leaders are elected. */
 struct balance {
     int32_t max;
     int32_t percent;
-    int64_t new_from_epoch; /* brokers with this epoch or a later one get no leaderships yet; 0: all do */
+    /* Brokers with this broker epoch or a later one have registered too recently, and get no leaderships yet.
+     * With 0, no broker is left out. */
+    int64_t new_from_epoch;
 };
 struct balance_done {
     int32_t elected;
-    int32_t timed_out; /* how many of them without a witness that is away */
-    bool more;         /* there are more: call again */
+    /* How many of the elected leaders were chosen after a timeout, without the log of a replica that had all
+     * committed records (election/election.h). */
+    int32_t timed_out;
+    bool more; /* more leaders are left to elect: submit the decision again */
 };
 void decide_balance_leaders(const struct image *tip, const void *in, void *out, struct ctl_out *o);
-/* Elects leaders of partitions without one whose topic allows unclean elections. in, out: as above. */
+/* Elects leaders for the leaderless partitions of topics that allow unclean elections. `in` is a struct
+ * balance, and `out` a struct balance_done. */
 void decide_unclean_leaders(const struct image *tip, const void *in, void *out, struct ctl_out *o);
-/* Elects leaders of partitions that have none though a replica may lead. That happens when logs have been reported
- * (reported_logs.h), or a controller has failed in the middle of fencing or unfencing a broker. in: unused; out: struct balance_done, zeroed. */
+/* Elects leaders for partitions that have no leader, although one of their replicas may lead. That happens
+ * after brokers have reported their logs for a comparison (election/reported_logs.h), or after a controller
+ * has failed in the middle of fencing or unfencing a broker. `in` is unused. `out` is a zeroed struct
+ * balance_done. */
 void decide_stranded_leaders(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 
-/* Moves leaders off unhealthy replicas, takes such replicas out of ISRs, and completes the reassignments that have waited for a
- * repair (change.h). in: unused; out: struct gave_way, zeroed. */
+/* The result of decide_give_way(). That decision moves leaderships from unhealthy replicas to healthier ones,
+ * takes unhealthy replicas out of ISRs, and completes the reassignments that have waited for a repair
+ * (decide/change.h). Its `in` is unused, and its `out` is this struct, zeroed. */
 struct gave_way {
-    int32_t leaders, isrs;      /* how many have changed */
-    int32_t broker;             /* of the first replica that gave way */
-    enum replica_health health; /* of that replica */
+    int32_t leaders, isrs;      /* how many leaders and how many ISRs have changed */
+    int32_t broker;             /* the broker of the first replica that lost its leadership or left an ISR */
+    enum replica_health health; /* the health of the replica on `broker` */
 };
 void decide_give_way(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 
@@ -306,7 +389,8 @@ struct initial_users {
 struct bootstrap {
     struct initial_features features;
     struct initial_users users;
-    bool balances; /* balancer.initial.mode is on */
+    bool balances; /* the setting balancer.initial.mode is on */
 };
-/* The first records of a new cluster. in: struct bootstrap; out: unused. Writes nothing if metadata.version is set. */
+/* Writes the first records of a new cluster. `in` is a struct bootstrap, and `out` is unused. Writes nothing
+ * if the cluster already has a metadata.version. */
 void decide_bootstrap(const struct image *tip, const void *in, void *out, struct ctl_out *o);

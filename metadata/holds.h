@@ -1,21 +1,25 @@
-/* Keeps the balancer from undoing what an operator has just done.
+/* Keeps the balancer from undoing a reassignment that an operator has just made.
  *
- * An operator reassigns partitions for a reason that the balancer can't see: a broker is sick, or is about to be switched off. So each
- * reassignment begins *holds*, which last for balancer.hold.ms:
+ * An operator reassigns partitions for a reason that the balancer can't see: a broker is sick, or is about to
+ * be switched off. A *hold* tells the balancer to leave a topic or a broker alone for balancer.hold.ms. Each
+ * reassignment by an operator begins holds:
  *
- *  - its topics are held: the balancer doesn't change them just to even out the brokers;
- *  - a broker is held if it loses all its replicas, or all its leaderships, of the partitions that the request names: the balancer gives
- *    it none of other topics.
+ * - The reassigned topics are held. The balancer doesn't change a held topic just to even out the brokers.
+ * - A broker is held if it loses all its replicas, or all its leaderships, among the partitions that the
+ *   request names. The balancer gives a held broker no replicas or leaderships of other topics.
  *
- * No hold delays an urgent step, such as the replacement of a dead broker. The setting balancer.holds lists the holds. The version comes
- * first, and then a word for each:
+ * No hold delays an urgent step, such as the replacement of a dead broker. The setting balancer.holds lists
+ * the holds. Its value is the version of the format, and then one entry for each hold:
  *
  *     v1 TOPIC_ID:BEGIN_MS BROKER_ID:BEGIN_MS *:BEGIN_MS …
  *
  * Loop:   any.
- * Always: 1. A hold counts for as long as it is listed. Each round of the balancer removes those that have expired.
- *         2. There are at most HOLDS_MAX. If more topics are held, `*` stands for all topics.
- *         3. A list of another version counts as empty, and a malformed entry as absent. So an operator ends all holds by setting "none". */
+ * Always:
+ * 1. A hold counts for as long as it is listed. Each round of the balancer removes the holds that have
+ *    expired.
+ * 2. There are at most HOLDS_MAX holds. If more topics are held, the entry `*` holds all topics.
+ * 3. A list with another version counts as empty, and a malformed entry counts as absent. So an operator ends
+ *    all holds by setting the value "none". */
 #pragma once
 #include "metadata/controller.h"
 
@@ -25,32 +29,40 @@ enum { HOLDS_MAX = 512 };
 
 struct hold {
     enum hold_kind { HOLD_TOPIC, HOLD_ALL_TOPICS, HOLD_BROKER } kind;
-    struct uuid topic; /* zero unless it is HOLD_TOPIC */
-    int32_t broker;    /* 0 unless it is HOLD_BROKER */
-    int64_t begin_ms;  /* wall clock */
+    struct uuid topic; /* zero unless `kind` is HOLD_TOPIC */
+    int32_t broker;    /* 0 unless `kind` is HOLD_BROKER */
+    int64_t begin_ms;  /* when the hold began, on the wall clock */
 };
 struct holds {
     VECTOR(struct hold);
 };
 
-struct slice holds_text(const struct image *image); /* empty or null: there is no hold */
+/* Returns the value of the setting balancer.holds, which is empty or null if there is no hold. */
+struct slice holds_text(const struct image *image);
 struct holds holds_decode(struct arena *a, struct slice text);
-struct slice holds_encode(struct arena *a, struct holds holds); /* null if there are none */
+/* Returns the value of balancer.holds that lists these holds, or a null slice if there are no holds. */
+struct slice holds_encode(struct arena *a, struct holds holds);
 struct ids holds_list_brokers(struct arena *a, struct holds holds);
-/* 0: it has expired. So has a hold that seems to begin more than `hold_ms` from now, after the clock was set back. */
+/* Returns the milliseconds until the hold expires, or 0 if it has expired. A hold lasts `hold_ms`. After the
+ * clock was set back, a hold may seem to begin in the future; if that is more than `hold_ms` from now, the
+ * hold counts as expired too. */
 int64_t hold_ms_left(const struct hold *h, int64_t now_ms, int64_t hold_ms);
 
 /* ---- decisions ---- */
 
-/* Collects what one request of the operator's changes. Its memory is the decision's `work`. */
+/* Collects the holds that one reassignment request of an operator begins, until holds_emit() writes them. Its
+ * memory is in the arena out->work. */
 struct hold_changes {
     struct ctl_out *out;
     const struct image *tip;
     struct holds holds;
     VECTOR(struct broker_share) shares;
 };
-struct hold_changes holds_begin(const struct image *tip, struct ctl_out *o); /* drops the expired holds */
-/* The operator has asked for `target` in place of `had`. A drain and the growth of a single node make such requests too, and
- * they begin no hold. */
+/* Begins with the holds that `tip` lists, without those that have expired. */
+struct hold_changes holds_begin(const struct image *tip, struct ctl_out *o);
+/* Notes that an operator has asked for the replicas `target` in place of `had`, for one partition of `topic`.
+ * Two kinds of reassignment begin no hold: those that drain a leaving broker, and those that add replicas
+ * when a cluster of one node grows. */
 void holds_note_reassignment(struct hold_changes *c, struct uuid topic, struct ids had, struct ids target);
-void holds_emit(struct hold_changes *c); /* writes the list, unless the tip has the same */
+/* Writes a record with the new value of balancer.holds, unless the value is unchanged. */
+void holds_emit(struct hold_changes *c);

@@ -8,7 +8,8 @@ struct ids {
 };
 
 bool ids_has(struct ids ids, int32_t id);
-bool ids_equal(struct ids a, struct ids b); /* the order counts */
+bool ids_equal(struct ids a, struct ids b); /* true only if the order is the same too */
 bool ids_is_subset(struct ids small, struct ids large);
 struct ids ids_copy(struct arena *a, struct ids v);
-struct ids ids_except(struct arena *a, struct ids from, struct ids gone); /* a copy, in the order of `from` */
+/* Returns a copy of `from`, in the same order, without the ids that are in `gone`. */
+struct ids ids_except(struct arena *a, struct ids from, struct ids gone);

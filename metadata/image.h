@@ -1,28 +1,35 @@
-/* A metadata image: the cluster's topics, partitions, brokers and settings as an immutable value. Only
- * image_replay() changes an image, and only while it is a draft. A sealed image never changes.
+/* An image is the cluster's whole metadata at one offset of the metadata log: topics, partitions, brokers,
+ * settings and ACLs. A new image begins as a *draft*, to which image_replay() applies metadata records. The
+ * draft is then *sealed*. A sealed image never changes, so any thread can read it without a lock.
  *
- * Loop:   any loop may read a sealed image while somebody holds a reference for it. Readers don't count
- *         references. image_ref(), image_unref(), drafts and the free list belong to the control loop, or to the
- *         loop that loads the image when the node starts.
+ * Loop:   any loop may read a sealed image while somebody holds a reference to that image. Readers don't
+ *         count references. Only the control loop, or the loop that loads the image when the node starts, may
+ *         use image_ref(), image_unref(), drafts and the free list (pmap.h).
  * Memory: what an accessor returns lives as long as the image that it came from.
- * Order:  topics are walked by name, partitions by number, brokers by id, configs by resource.
+ * Order:  iterators return topics by name, partitions by number, brokers by id, and configs by resource.
  *
- * The records may come from a broken or hostile leader. image_check_record() lets a reader rely on these guarantees:
- *  1. Topic names and ids match one to one. A name is valid (topic_name.h), so it is no path, and it isn't that of the metadata
- *     log. A topic's configs are removed with it.
- *  2. The partitions of a topic are 0 .. n-1.
- *  3. A partition has at least one replica, and a directory for each. Their broker ids aren't negative.
- *  4. The replicas name no broker twice.
- *  5. The leader is a replica, or -1. If a record names a leader that is no replica, the image has -1.
- *  6. The epochs of a partition are between 0 and PARTITION_EPOCH_MAX. Ids of registered nodes aren't negative.
- *  7. An ACL has a known resource type, pattern type, operation and permission, and none that is for filters only. The
- *     operation may also be 0.
- *  8. No text is longer than 32767 bytes.
- * A reader must handle everything else, much of which Kafka's controllers write too:
- *  - a topic without partitions; a replica or leader that isn't registered
- *  - an ISR, an ELR or a reassignment that names brokers that are no replicas, or names one twice; a leader outside the ISR
- *  - any name and value of a setting, quota, feature, credential or endpoint. Settings are parsed where they are used
- *  - any image after any other: under the same id a topic may have another name, fewer partitions or lower epochs. */
+ * The records may come from a broken or hostile leader of the quorum. image_check_record() refuses bad
+ * records, so a reader can rely on these guarantees:
+ * 1. Topic names and topic ids match one to one. A topic's name is valid (topic_name.h), so the name is not a
+ *    path, and is not the name of the metadata log. A topic's configs are removed with the topic.
+ * 2. The partitions of a topic are numbered 0 .. n-1.
+ * 3. A partition has at least one replica, and a directory for each replica. No replica has a negative broker
+ *    id.
+ * 4. The replicas name no broker twice.
+ * 5. The leader is one of the replicas, or -1. If a record names any other leader, the image has -1.
+ * 6. The epochs of a partition are between 0 and PARTITION_EPOCH_MAX. Ids of registered nodes aren't
+ *    negative.
+ * 7. An ACL has a known resource type, pattern type, operation and permission, and none of the values that
+ *    only filters may use (such as ANY). The operation may also be 0.
+ * 8. No text is longer than 32767 bytes.
+ * A reader must handle every other oddity. Kafka's controllers write many of these too:
+ * - a topic without partitions; a replica or leader whose broker isn't registered
+ * - an ISR, an ELR or a reassignment that names a broker that is not a replica, or names a broker twice; a
+ *   leader outside the ISR
+ * - any name and value of a setting, quota, feature, credential or endpoint. Settings are parsed where they
+ *   are used
+ * - any change from one image to the next: under the same id, a topic may have another name, fewer partitions
+ *   or lower epochs. */
 #pragma once
 #include "metadata/acl.h"
 #include "metadata/features.h"
@@ -31,11 +38,11 @@
 #include "proto/records/DelegationTokenRecord.h"
 #include "proto/records/UserScramCredentialRecord.h"
 
-/* The resources that own settings, by Kafka's numbers. */
+/* The types of resource that can have settings. The numbers are Kafka's. */
 enum config_resource {
     CONFIG_UNKNOWN = 0,
     CONFIG_TOPIC = 2,
-    CONFIG_BROKER = 4, /* "" is the default of all brokers */
+    CONFIG_BROKER = 4, /* the resource name "" holds the defaults for all brokers */
     CONFIG_BROKER_LOGGER = 8,
     CONFIG_CLIENT_METRICS = 16,
     CONFIG_GROUP = 32,
@@ -44,7 +51,8 @@ enum config_resource {
 #define SETTING_MIN_ISR  "min.insync.replicas"
 #define SETTING_CORDONED "cordoned.log.dirs"
 enum { PARTITION_EPOCH_MAX = INT32_MAX / 2 };
-enum { REFUSAL_TEXT_MAX = 512 }; /* of the reason why a batch of records is refused */
+/* The size of the buffer for the text that explains why a batch of metadata records was refused. */
+enum { REFUSAL_TEXT_MAX = 512 };
 
 enum image_map {
 #define KIND(name, map) IMAGE_MAP_##map,
@@ -52,7 +60,8 @@ enum image_map {
     IMAGE_MAPS
 };
 
-/* An amount of metadata. `bytes` has all but the fixed costs of topics and partitions, which depend on the cluster. */
+/* An amount of metadata, from which its memory is estimated. The fixed cost of a topic or a partition depends
+ * on the cluster, so topics and partitions are only counted. `bytes` is all other memory. */
 struct metadata_amount {
     size_t topics, partitions, bytes;
 };
@@ -60,22 +69,27 @@ struct metadata_amount {
 struct image {
     uint32_t refs;
     bool sealed;
-    int64_t offset; /* of the last record in it; -1: none */
+    int64_t offset; /* offset of the last metadata record that the image includes; -1 if it includes none */
     int32_t epoch;
     int64_t append_ms;
-    /* The first batch of the last epoch that has begun since the snapshot; else zeros. It tells histories apart (bucket/sweep/history.h). */
+    /* The first batch of the newest leader epoch of the metadata log. All zeros if no epoch has begun since
+     * the snapshot from which the image was loaded. The bucket's sweep uses this to tell apart metadata logs
+     * that have diverged (bucket/sweep/history.h). */
     struct epoch_opening {
         int32_t epoch;
         int64_t offset, ms;
     } opening;
-    struct image *before; /* the state before the open transaction; NULL: none is open */
-    int64_t abort_end;    /* the offset after the last abort of a transaction; 0: none was replayed */
+    /* The image as it was before the open metadata transaction began. NULL if no transaction is open. */
+    struct image *before;
+    /* The offset after the last record that aborted a metadata transaction. 0 if no such record was
+     * replayed. */
+    int64_t abort_end;
     int64_t next_producer_id;
-    uint32_t n_partitions;        /* of all topics */
-    struct metadata_amount owned; /* the sum of `owners` */
+    uint32_t n_partitions;        /* the number of partitions of all topics together */
+    struct metadata_amount owned; /* the sum of all users' amounts in the map `owners` */
     union {
         struct pmap maps[IMAGE_MAPS];
-        struct { /* the same by name: features, brokers, topics … */
+        struct { /* the same maps by name: features, brokers, topics … */
 #define KIND(name, map) struct pmap map;
 #include "metadata/kinds/kinds.def"
         };
@@ -93,18 +107,21 @@ struct image_topic {
     struct pval ref;
     struct uuid id;
     struct slice name;
-    struct slice owner;     /* see image_owner */
-    struct pmap partitions; /* image_partition by partition number */
+    struct slice owner;     /* the user in whose account the topic's memory counts (struct image_owner) */
+    struct pmap partitions; /* maps a partition number to its struct image_partition */
 };
 
-/* ids has replicas, isr, removing, adding, elr, last_elr, in this order; then the directories of the replicas, and the owner. */
+/* One partition. The array `ids` holds six lists of broker ids, in this order: replicas, ISR, removing,
+ * adding, ELR, last known ELR. After the lists come the directories of the replicas, and then the name of the
+ * user who owns the partition. */
 struct image_partition {
     struct pval ref;
     uint8_t key[4];
-    int32_t leader; /* -1: none */
+    int32_t leader; /* -1 if the partition has no leader */
     int32_t leader_epoch;
     int32_t partition_epoch;
-    int32_t unclean_epoch; /* as in struct record_partition */
+    /* The last leader epoch that may lack committed records; see struct record_partition. */
+    int32_t unclean_epoch;
     uint16_t n_replicas, n_isr, n_removing, n_adding, n_elr, n_last_elr;
     uint16_t owner_len;
     bool recovering;
@@ -114,7 +131,8 @@ struct image_partition {
 struct image_broker {
     struct pval ref;
     uint8_t key[4];
-    struct record_register_broker reg; /* fenced and in_controlled_shutdown as of now */
+    /* The broker's registration. Its `fenced` and `in_controlled_shutdown` include all later changes. */
+    struct record_register_broker reg;
 };
 
 struct image_controller {
@@ -133,10 +151,10 @@ struct image_config {
     struct slice key;
 };
 
-/* The sum of what one user has added. kinds/owners.c has the rules. */
+/* The total of the metadata that one user has added. kinds/owners.c says what belongs to which user. */
 struct image_owner {
     struct pval ref;
-    struct slice user; /* empty: the common account */
+    struct slice user; /* empty for the common account, which has all metadata without a known owner */
     struct metadata_amount amount;
 };
 
@@ -161,16 +179,17 @@ struct image_token {
 struct DelegationTokenRecord image_token_copy(const struct DelegationTokenRecord *r, struct arena *a);
 size_t image_token_bytes(const struct DelegationTokenRecord *r);
 
-struct image_tier; /* kinds/tiers.h */
+struct image_tier; /* what a partition has in tiered storage; see kinds/tiers.h */
 
-/* A quota; `quota.remove` is false. */
+/* One client quota. `quota.remove` is always false here. */
 struct image_quota {
     struct pval ref;
     struct record_quota quota;
     struct slice key;
 };
 
-/* The image without the changes of an open transaction, which is what readers may see. Lent by the image. */
+/* Returns the image that readers may see: `i` itself, or, while a metadata transaction is open, the image
+ * from before that transaction. The caller gets no reference of its own; the result lives as long as `i`. */
 static inline struct image *image_settled(struct image *i)
 {
     return i->before ? i->before : i;
@@ -178,41 +197,56 @@ static inline struct image *image_settled(struct image *i)
 
 /* ---- Reading ---- */
 
-const struct image_topic *image_topic_by_name(const struct image *i, struct slice name); /* NULL: none */
+/* These two return NULL if there is no such topic. */
+const struct image_topic *image_topic_by_name(const struct image *i, struct slice name);
 const struct image_topic *image_topic_by_id(const struct image *i, struct uuid id);
-const struct image_partition *image_partition(const struct image_topic *t, int32_t n); /* NULL: none */
+/* Returns partition number `n` of the topic, or NULL if the topic has no such partition. */
+const struct image_partition *image_partition(const struct image_topic *t, int32_t n);
 const struct image_broker *image_broker(const struct image *i, int32_t id);
-struct ids image_broker_ids(const struct image *i, struct arena *a);     /* of all that are registered */
-bool broker_is_unfenced(const struct image *i, int32_t id);              /* false if it isn't registered */
-bool broker_has_epoch(const struct image *i, int32_t id, int64_t epoch); /* false if it isn't registered */
+/* Returns the ids of all registered brokers. */
+struct ids image_broker_ids(const struct image *i, struct arena *a);
+/* Returns true if the broker is registered and isn't fenced. */
+bool broker_is_unfenced(const struct image *i, int32_t id);
+/* Returns true if the broker is registered with this broker epoch. */
+bool broker_has_epoch(const struct image *i, int32_t id, int64_t epoch);
 const struct image_controller *image_controller(const struct image *i, int32_t id);
-/* The value that was set on that resource itself; null: none was. */
+/* Returns the value of a setting that was set on this very resource, or a null slice if none was set.
+ * Defaults aren't consulted. */
 struct slice image_config(const struct image *i, enum config_resource type, struct slice resource,
                           const char *name);
 struct slice image_config_slice(const struct image *i, enum config_resource type, struct slice resource,
                                 struct slice name);
-/* The user who has set it; null: unknown. It searches the settings of that resource. */
+/* Returns the user who has set this setting, or a null slice if that user is unknown. The function searches
+ * through the settings of the resource. */
 struct slice image_config_owner(const struct image *i, enum config_resource type, struct slice resource,
                                 struct slice name);
-int16_t image_feature(const struct image *i, const char *name); /* 0: not finalized */
+/* Returns the finalized level of the feature, or 0 if the feature isn't finalized. */
+int16_t image_feature(const struct image *i, const char *name);
 int16_t image_feature_slice(const struct image *i, struct slice name);
 /* Returns a feature whose level this build doesn't support, or NULL. Replay accepts any level, because a later record may lower it. */
 const struct image_feature *image_unsupported_feature(const struct image *i);
 /* Returns NULL if the user has no such credential. */
 const struct image_scram *image_scram(const struct image *i, struct slice user, int8_t mechanism);
-const struct image_token *image_token(const struct image *i, struct slice id); /* NULL: none */
-const struct image_acl *image_acl(const struct image *i, struct uuid id);      /* NULL: none */
-/* Returns the quota that was set for exactly these entities, without falling back to defaults. NULL: none. */
+/* Returns the delegation token with this id, or NULL. */
+const struct image_token *image_token(const struct image *i, struct slice id);
+/* Returns the ACL with this id, or NULL. */
+const struct image_acl *image_acl(const struct image *i, struct uuid id);
+/* Returns the quota `name` that was set for exactly these entities (user, client id, IP address), or NULL if
+ * none was set. Default quotas aren't consulted. */
 const struct image_quota *image_quota(const struct image *i, const struct quota_part of[QUOTA_ENTITIES],
                                       struct slice name);
-/* Another topic whose name differs only in '.' and '_'; null: none. */
+/* Returns the name of another topic that differs from `name` only in '.' and '_', such as "a.b" for "a_b".
+ * Returns a null slice if there is no such topic. */
 struct slice image_name_collision(const struct image *i, struct slice name);
 
-/* Describes a partition that was replayed while a lower one is still missing, or returns NULL. Readers don't see such a partition. A gap
- * must close within its batch, transaction or snapshot. */
+/* Returns a message about a gap in a topic's partition numbers, or NULL if there is no gap. For example,
+ * there is a gap if partition 2 was replayed while partition 1 is still missing. Readers don't see partition
+ * 2 until then. A gap must close within the same batch, transaction or snapshot. */
 const char *image_find_partition_gap(const struct image *i, struct arena *a);
 
-/* Estimates of the memory on one node: of an amount, of all metadata, and of one user's (null: the common account). */
+/* These three estimate how many bytes of memory metadata needs on one node: for a given amount, for all
+ * metadata, and for the metadata that one user owns. A null `user` means the common account, which has all
+ * metadata without a known owner. */
 size_t image_memory_for(const struct image *i, struct metadata_amount amount);
 size_t image_memory(const struct image *i);
 size_t image_memory_of(const struct image *i, struct slice user);
@@ -224,7 +258,9 @@ struct image_topics {
     struct pmap_iter it;
     const struct image *image;
 };
-struct image_topics image_topics_from(const struct image *i, struct slice name); /* null or empty: all */
+/* Iterates over the topics in the order of their names, beginning at `name`. A null or empty name begins at
+ * the first topic. */
+struct image_topics image_topics_from(const struct image *i, struct slice name);
 const struct image_topic *image_topics_next(struct image_topics *w);
 struct image_partitions {
     struct pmap_iter it;
@@ -247,13 +283,14 @@ const struct image_partition *image_partitions_next(struct image_partitions *w);
 IMAGE_WALK(feature, features)
 IMAGE_WALK(broker, brokers)
 IMAGE_WALK(controller, controllers)
-IMAGE_WALK(scram, scrams) /* those of one user follow each other */
+IMAGE_WALK(scram, scrams) /* the credentials of one user follow each other */
 IMAGE_WALK(token, tokens)
 IMAGE_WALK(acl, acls)
 IMAGE_WALK(owner, owners)
-IMAGE_WALK(quota, quotas) /* those of the same entities follow each other */
+IMAGE_WALK(quota, quotas) /* the quotas of the same entities follow each other */
 bool image_quota_same_entity(const struct image_quota *a, const struct image_quota *b);
-/* Configs of one resource; type 0 walks all resources, one after the other. */
+/* An iterator over the configs of one resource. With `type` 0 it goes through all resources, one after the
+ * other. */
 struct image_configs {
     struct pmap_iter it;
     int8_t type;
@@ -262,9 +299,12 @@ struct image_configs {
 struct image_configs image_configs_of(const struct image *i, enum config_resource type,
                                       struct slice resource);
 struct image_configs image_configs_all(const struct image *i);
-/* Begins at the first config of that type, and goes on with those of the later types. */
+/* Returns an iterator that begins at the first config of this resource type, and continues through all later
+ * resource types. */
 struct image_configs image_configs_from(const struct image *i, enum config_resource type);
-struct image_configs image_configs_from_key(const struct image *i, struct slice key); /* to the end of all */
+/* Returns an iterator that begins at the config with this key (image_config.key), and continues through all
+ * later configs. */
+struct image_configs image_configs_from_key(const struct image *i, struct slice key);
 const struct image_config *image_configs_next(struct image_configs *w);
 
 static inline int32_t partition_index(const struct image_partition *p)
@@ -294,46 +334,56 @@ static inline struct ids partition_last_elr(const struct image_partition *p)
 }
 struct uuids partition_dirs(const struct image_partition *p);
 struct slice partition_owner(const struct image_partition *p);
-struct uuid partition_dir_of(const struct image_partition *p, int32_t broker); /* zero: it has no replica */
-/* Returns true for the first hundred ids, which Kafka reserves. They name no directory. */
+/* Returns the id of the log directory in which the broker keeps its replica. Returns the zero id if the
+ * broker has no replica. */
+struct uuid partition_dir_of(const struct image_partition *p, int32_t broker);
+/* Returns true for the first hundred directory ids. Kafka reserves them for special meanings, so they name no
+ * real directory. */
 bool directory_is_reserved(const struct uuid *u);
 extern const struct uuid DIR_UNASSIGNED; /* the broker hasn't reported the replica's directory yet */
 extern const struct uuid DIR_LOST;       /* the replica's directory has failed */
-/* The partition as a record; its lists are lent by the image. */
+/* Fills `out` with the record that would create the partition in its current state. The record's lists point
+ * into the image. */
 void partition_record(const struct image_topic *t, const struct image_partition *p, struct meta_record *out);
 enum { PARTITION_KEY_BYTES = 20 };
 struct slice partition_key_write(uint8_t to[PARTITION_KEY_BYTES], struct uuid topic, int32_t index);
-/* A change record that changes nothing yet. */
+/* Returns a change record in which every field means "unchanged". The caller then sets the fields that
+ * change. */
 struct record_partition_change partition_unchanged(struct uuid topic, int32_t index);
-/* Applies a change record. It doesn't contain the epochs: as in Kafka, each change raises the partition epoch, and one with a
- * leader raises the leader epoch. Both stay at PARTITION_EPOCH_MAX. */
+/* Applies the change record `c` to the partition `p`. A change record contains no epochs. As in Kafka, every
+ * change raises the partition epoch, and a change that names a leader also raises the leader epoch. Neither
+ * epoch rises above PARTITION_EPOCH_MAX. */
 void partition_merge(struct record_partition *p, const struct record_partition_change *c);
 
 /* ---- References ---- */
 
-struct image *image_new(struct free_list *fl); /* an empty draft */
+struct image *image_new(struct free_list *fl); /* returns an empty draft */
 struct image *image_ref(struct image *i);
-/* After the last reference, free_list_free_some() frees the image in steps. */
+/* Releases one reference. An image without references isn't freed at once: free_list_free_some() frees it in
+ * steps. */
 void image_unref(struct image *i, struct free_list *fl);
 
 /* ---- Changing ---- */
 
-/* Returns a draft that equals `base`, which stays as it is. */
+/* Returns a draft, which is a changeable copy of `base`. `base` stays as it is. */
 struct image *image_draft(const struct image *base, struct free_list *fl);
 void image_seal(struct image *draft);
-/* Sets the draft back to the contents of `base`; its offset, epoch and time stay. */
+/* Sets the contents of the draft back to those of `base`. The draft keeps its own offset, epoch and time. */
 void image_roll_back(struct image *draft, const struct image *base, struct free_list *fl);
-/* Applies the next record to the draft. Asserts that the record is valid: decisions write no others, and records from files are checked
- * before (image_check.h). */
+/* Applies the next metadata record to the draft, and asserts that the record is valid. The controller's
+ * decisions write only valid records, and records from files are checked first (image_check.h). */
 void image_replay(struct image *draft, struct free_list *fl, const struct meta_record *r);
 
 /* ---- Comparing ---- */
 
-/* What changed between two images; NULL before: it is new, NULL after: it is gone. Callbacks may be NULL.
- * `topic` is called for every topic in which anything changed, before its partitions. All partitions of a new or deleted topic are
- * reported too. Subtrees that both images share are skipped. The order is that of kinds/kinds.def. */
+/* The callbacks with which image_diff() reports what has changed between two images. In a callback, `before`
+ * is NULL if the value is new, and `after` is NULL if the value was removed. Any callback may be NULL.
+ *
+ * `topic` is called for every topic in which anything has changed, before `partition` is called for that
+ * topic's partitions. All partitions of a new or deleted topic are reported too. The kinds of metadata are
+ * reported in the order of kinds/kinds.def. Parts that both images share in memory are skipped. */
 struct image_diff {
-/* One callback for each kind: feature, broker, topic, config … */
+/* One callback for each kind of metadata: feature, broker, topic, config … */
 #define KIND(name, map)                                                                                      \
     void (*name)(void *arg, const struct image_##name *before, const struct image_##name *after);
 #define INDEX(name, map)
@@ -342,23 +392,28 @@ struct image_diff {
                       const struct image_partition *after);
     void *arg;
 };
-/* `before` may be NULL. */
+/* Calls the callbacks in `ops` for each difference between the two images. If `before` is NULL, everything in
+ * `after` is reported as new. */
 void image_diff(const struct image *before, const struct image *after, const struct image_diff *ops);
-/* Ignores owners, and the offset, epoch and time of the last record. */
+/* Returns true if both images hold the same metadata. Ignores which users own the metadata, and the offset,
+ * epoch and time of the last record. */
 bool image_equal(const struct image *a, const struct image *b, struct heap *h);
-uint64_t image_hash(const struct image *i, struct heap *h); /* equal images, equal hashes, in every process */
-/* Computes the hash of `after` from the hash of `before`. The cost is proportional to their difference. */
+/* Returns a hash of the metadata. Equal images have equal hashes, also in different processes. */
+uint64_t image_hash(const struct image *i, struct heap *h);
+/* Returns image_hash() of `after`, given that `hash` is image_hash() of `before`. The cost is proportional to
+ * the difference between the two images. */
 uint64_t image_hash_after(uint64_t hash, const struct image *before, const struct image *after,
                           struct heap *h);
 
-/* The image as records, in a fixed order. Replayed on an empty draft they give the same image. */
+/* An iterator that lists the image as metadata records, in a fixed order. Replaying these records on an empty
+ * draft gives the same image. */
 struct image_records {
     const struct image *image;
-    int map; /* enum image_map; beyond the maps comes the next producer id */
+    int map; /* the map being listed (enum image_map); after the last map comes the next producer id */
     struct pmap_iter values;
-    const struct image_topic *topic; /* whose partitions come next; NULL: none */
+    const struct image_topic *topic; /* the topic whose partitions are listed next, or NULL */
     struct image_partitions partitions;
 };
 struct image_records image_records(const struct image *i);
-/* The record is lent by the image. Returns false at the end. */
+/* Puts the next record into `out`, or returns false at the end. The record points into the image. */
 bool image_records_next(struct image_records *w, struct meta_record *out);

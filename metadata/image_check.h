@@ -1,6 +1,8 @@
-/* Checks metadata records and images from files or other nodes, and explains what is wrong with them.
- * image_replay() asserts that a record makes sense, so records that may be damaged are checked here first.
- * Loop: any. Memory: explanations are in the arena, which has no limit. */
+/* Checks metadata records and images that come from files or from other nodes, and explains what is wrong
+ * with them. image_replay() asserts that a record makes sense, so a record that may be damaged must be
+ * checked here first.
+ * Loop:   any.
+ * Memory: the explanations are allocated in the caller's arena, which must have no limit. */
 #pragma once
 #include "metadata/batches.h"
 #include "metadata/image.h"
@@ -8,36 +10,43 @@
 /* Returns why the record doesn't fit the image, or NULL if image_replay() can apply it and keep the guarantees of image.h. */
 const char *image_check_record(const struct image *i, const struct meta_record *r, struct arena *a);
 
-/* Replays the record, or returns E_MALFORMED with a text that names it and its fault. */
+/* Checks the record, and applies it to the draft if it is valid. Otherwise returns E_MALFORMED, and `why`
+ * names the record and its fault. */
 enum err image_replay_checked(struct image *draft, struct free_list *fl, const struct meta_record *r,
                               int64_t offset, struct arena *a, char why[REFUSAL_TEXT_MAX]);
-/* Returns E_MALFORMED if a topic has a gap between its partitions. */
+/* Returns E_MALFORMED if a topic has a gap in its partition numbers. */
 enum err image_check_complete(const struct image *i, struct arena *a, char why[REFUSAL_TEXT_MAX]);
-/* Applies a batch of the log to the draft, which takes over its offset, epoch and time. After an error the draft is useless. */
+/* Checks and applies one batch of the metadata log. The draft gets the batch's offset, epoch and time. After
+ * an error, the draft must be thrown away. */
 enum err image_replay_batch(struct image *draft, struct free_list *fl, struct slice batch, struct arena *a,
                             char why[REFUSAL_TEXT_MAX]);
-/* The same, but calls `removing`, which may be NULL, with each topic just before a record removes it. */
+/* image_replay_batch_with() is like image_replay_batch(), but calls `removing` with each topic just before a
+ * record removes that topic. `removing` may be NULL. */
 typedef void (*image_topic_fn)(void *arg, const struct image_topic *topic);
 enum err image_replay_batch_with(struct image *draft, struct free_list *fl, struct slice batch,
                                  struct arena *a, image_topic_fn removing, void *arg,
                                  char why[REFUSAL_TEXT_MAX]);
 
-/* Finds records that image_check_record() accepts but no controller writes: an epoch of a broker or partition goes
- * back, or a feature has a negative level. NULL: nothing is wrong. */
+/* Finds a record that image_check_record() accepts, but that no controller writes: one that lowers the epoch
+ * of a broker or a partition, or gives a feature a negative level. Returns an explanation, or NULL if nothing
+ * is wrong. */
 const char *image_check_regression(const struct image *i, const struct meta_record *r, struct arena *a);
 
-/* Reports each thing in the image that contradicts one of these rules. The text is lent for the call.
- *  1. ELR and last known ELR name no broker twice; ISR and ELR share no broker
- *  2. ELR and last known ELR lie within the replicas. That is only a note: Kafka 4.3.1 leaves a replica there that a
- *     reassignment has removed
- *  3. the leader is registered; if it is fenced, no other broker of the ISR could lead
- *  4. if a partition has no leader, no broker of the ISR (or of the ELR, if the ISR is empty) could lead: registered,
- *     unfenced, not about to shut down, its directory online
- *  5. a topic has at least one partition, and no gap between them
- *  6. settings of topics belong to topics that exist
- *  7. those that partition_list_fault() checks (invariant.h)
- * The controller fences, unfences and shuts down a broker in steps, and a log or checkpoint may end between two of
- * them. So two things are only notes, one for all partitions together: a single broker could lead a partition without a
- * leader, and the ISR names no other; a leader is about to shut down while another broker of the ISR could lead. */
+/* image_report_faults() calls `each` for everything in the image that breaks one of the rules below.
+ * `sentence` is valid only during the call. `note` is true for a harmless finding.
+ * 1. The ELR and the last known ELR name no broker twice. No broker is in both the ISR and the ELR.
+ * 2. The ELR and the last known ELR contain only replicas. A breach is only a note, because Kafka 4.3.1
+ *    leaves a replica there that a reassignment has removed.
+ * 3. The leader is registered. If the leader is fenced, no other broker of the ISR could lead.
+ * 4. If a partition has no leader, no broker of the ISR (or of the ELR, if the ISR is empty) could lead. A
+ *    broker could lead if it is registered, unfenced and not about to shut down, and its replica's directory
+ *    is online.
+ * 5. A topic has at least one partition, and no gap in its partition numbers.
+ * 6. Settings of topics belong to topics that exist.
+ * 7. The rules that partition_list_fault() checks (invariant.h).
+ * The controller fences, unfences and shuts down a broker in several steps, and a log or checkpoint may end
+ * between two steps. So two findings are only notes, and each is reported once for all partitions together:
+ * - a partition has no leader, although the only broker in its ISR could lead;
+ * - a leader is about to shut down while another broker of the ISR could lead. */
 typedef void (*image_fault_fn)(void *arg, const char *sentence, bool note);
 void image_report_faults(const struct image *i, struct heap *h, image_fault_fn each, void *arg);

@@ -27,11 +27,15 @@
 #pragma once
 #include "metadata/image.h"
 
-/* Returns the violated invariant, or NULL. `before` is only needed for invariant 15, and may be NULL. */
+/* Returns a description of an invariant that `after` violates, or NULL if all hold. `before` is an earlier
+ * image. It is only needed to check that epochs and counts never go down (invariant 15), and may be NULL. */
 const char *image_check_invariants(const struct image *before, const struct image *after, struct heap *h);
-/* Checks invariants 1 to 7. */
+/* Returns true if the partition satisfies invariants 1 to 7 at the head of this file. */
 bool partition_is_valid(const struct record_partition *p);
-/* Each returns the violated invariant, or NULL. The first checks 1 and 7, without which replay refuses a record. The second checks 2, 4,
- * 5 and 6, which Kafka's controllers may break, and change.c restores. */
+/* Each of these returns a description of a violated invariant, or NULL. partition_basic_fault() checks the
+ * replicas and the epochs (invariants 1 and 7); replay refuses a record that violates those.
+ * partition_list_fault() checks that the ISR, the leader and the reassignment agree with the replicas
+ * (invariants 2, 4, 5 and 6); Kafka's controllers may violate those, and decide/change.c repairs such a
+ * partition. */
 const char *partition_basic_fault(const struct record_partition *p);
 const char *partition_list_fault(const struct record_partition *p);

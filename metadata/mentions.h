@@ -15,6 +15,8 @@ struct mentions {
     struct mention *rows;
 };
 
-void mentions_init(struct mentions *t, struct arena *a, uint64_t seed, int max); /* max: number of keys */
+/* Makes an empty table with room for `max` keys. */
+void mentions_init(struct mentions *t, struct arena *a, uint64_t seed, int max);
 void mentions_add(struct mentions *t, struct slice key);
-int *mentions_find_count(const struct mentions *t, struct slice key); /* NULL: it was never added */
+/* Returns a pointer to the number of times that the key was added, or NULL if the key was never added. */
+int *mentions_find_count(const struct mentions *t, struct slice key);

@@ -1,6 +1,6 @@
-/* Private to pmap.c and pmap_diff.c: a node of the tree. It has n values and, unless it is a leaf, n + 1 children;
- * child[i] has the keys between val[i - 1] and val[i]. Leaves are as large as they need to be, because most maps are
- * small. */
+/* A node of the B-tree of pmap.h. Private to pmap.c and pmap_diff.c. A node has n values and, unless it is a
+ * leaf, n + 1 children. child[i] has the keys between val[i - 1] and val[i]. A leaf is allocated only as
+ * large as it needs to be, because most maps are small. */
 #pragma once
 #include "metadata/pmap.h"
 
@@ -10,9 +10,9 @@ struct pnode {
     uint32_t refs;
     uint8_t n;
     uint8_t capacity;
-    uint8_t height; /* 0: a leaf */
+    uint8_t height; /* 0 for a leaf */
     const struct pmap_kind *kind;
-    struct pnode *next; /* in the free list */
+    struct pnode *next; /* the next node in the free list */
     struct pval *val[];
 };
 

@@ -1,8 +1,10 @@
-/* Which program a node runs. A cluster has both while it moves from Kafka to weir, or back. A node's supported features tell them apart.
- * It may change its program at any restart, so ask again for each registration or connection.
+/* Finds out whether a node runs Kafka or weir. A cluster has nodes of both programs while it migrates from
+ * Kafka to weir, or back. The features that a node supports tell the two programs apart. A node may change
+ * its program at any restart, so ask again for each registration or connection.
  *
- * Files outlive the program that wrote them. Two flags tell their past, and have the same names everywhere:
- *     written_by_kafka    Kafka has written this log, directory or record last
+ * Files outlive the program that wrote them. Two flags describe where files come from, and have the same
+ * names throughout the code:
+ *     written_by_kafka    Kafka was the last to write this log, directory or record
  *     from_kafka          Kafka has used this directory or cluster at some time, and may come back to it */
 #pragma once
 #include <stdbool.h>
@@ -15,13 +17,17 @@ struct image;
 struct image_broker;
 
 enum node_program { PROGRAM_UNKNOWN, PROGRAM_KAFKA, PROGRAM_WEIR };
-const char *node_program_name(enum node_program p); /* "Kafka" or "weir"; NULL: unknown */
+/* Returns "Kafka" or "weir", or NULL for PROGRAM_UNKNOWN. */
+const char *node_program_name(enum node_program p);
 
-enum node_program program_of_features(const struct feature_range *features, int n); /* of a registration */
-enum node_program program_of_node(const struct image *image, int32_t node); /* unknown: it isn't registered */
-enum node_program program_of_peer(const struct ApiVersionsResponse *versions); /* unknown for NULL */
+/* Returns the program of a node that has registered with these `n` supported features. */
+enum node_program program_of_features(const struct feature_range *features, int n);
+/* Returns the program that a node runs, or PROGRAM_UNKNOWN if the node isn't registered. */
+enum node_program program_of_node(const struct image *image, int32_t node);
+/* Returns the program that has sent this ApiVersions response, or PROGRAM_UNKNOWN if `versions` is NULL. */
+enum node_program program_of_peer(const struct ApiVersionsResponse *versions);
 
-/* True for a release of weir before 0.3.0. The active controller doesn't register such a broker, and a node doesn't start while one is
- * unfenced. */
+/* Returns true if the broker runs a release of weir before 0.3.0. The active controller refuses to register
+ * such a broker, and a node doesn't start while such a broker is unfenced. */
 bool broker_is_too_old(const struct image_broker *b);
 bool registration_is_too_old(const struct BrokerRegistrationRequest *req);

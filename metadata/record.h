@@ -1,16 +1,18 @@
-/* Metadata records, and their conversion from and to bytes. They are Kafka's own (proto/records), so Kafka's tools
- * read our metadata log, and our tools read Kafka's. Most are used as
- * the generated struct; those below have a more convenient one.
+/* The records of the metadata log, and their conversion from and to bytes. The formats are Kafka's
+ * (proto/records), so Kafka's tools read weir's metadata log, and weir's tools read Kafka's. For most record
+ * types, the code uses the struct that is generated from the record's schema. The types below have a more
+ * convenient struct, written by hand.
  *
- * A record's value in its batch:   varint  RECORD_FRAME
- *                                  varint  type (record.def)
- *                                  varint  version of that type
- *                                  ...     the message in that version
+ *   A record's value in its batch:   varint  RECORD_FRAME
+ *                                    varint  type (record.def)
+ *                                    varint  version of that type
+ *                                    ...     the message in that version
  *
- * Memory: decoding lends the input and allocates in the arena; encoding borrows the struct.
- * Always: decoding returns what was encoded. A record is written in the oldest version that holds its content.
- *         The controller writes no record above the cluster's metadata.version, so every node of the cluster,
- *         weir or Kafka, knows that version. */
+ * Memory: a decoded record points into the input bytes and into the arena. Encoding uses the struct only
+ *         during the call.
+ * Always: decoding returns what was encoded. A record is written in the oldest version that holds its
+ *         content. The controller writes no record that needs more than the cluster's metadata.version, so
+ *         every node of the cluster, weir or Kafka, knows the record's version. */
 #pragma once
 #include "base/err.h"
 #include "base/mem.h"
@@ -80,18 +82,22 @@ struct record_register_broker {
     struct uuids cordoned;
 };
 
-/* A new partition, and the form in which decisions handle one. dirs.v[i] is the directory of replicas.v[i]. */
+/* The record that creates a partition. The controller's decisions also use this struct for the whole state of
+ * an existing partition. dirs.v[i] is the log directory of replicas.v[i]. */
 struct record_partition {
     struct uuid topic;
     int32_t index;
-    int32_t leader; /* -1: none */
+    int32_t leader; /* -1 if the partition has no leader */
     int32_t leader_epoch;
     int32_t partition_epoch;
-    /* The last leader epoch that may lack committed records, after an unclean election or without a witness that was given up; 0: none.
-     * Kafka leaves it out of its snapshots, so only alarms may depend on it. */
+    /* The last leader epoch whose leader may lack committed records, or 0 if there was no such epoch. It is
+     * set by an unclean election, and when a leaderless partition loses a replica with all committed records
+     * because that broker is unregistered. Kafka leaves this field out of its snapshots, so only alarms may
+     * depend on it. */
     int32_t unclean_epoch;
-    struct slice owner; /* the user who has added it (kinds/owners.c); null: unknown */
-    bool recovering;    /* LeaderRecoveryState: elected uncleanly */
+    struct slice owner; /* the user who has added the partition (kinds/owners.c); null if unknown */
+    /* Kafka's LeaderRecoveryState: the leader was elected uncleanly, and still recovers. */
+    bool recovering;
     struct ids replicas;
     struct ids isr;
     struct ids removing;
@@ -117,10 +123,13 @@ struct record_partition_change {
     struct uuid topic;
     int32_t index;
     int32_t leader;
-    int32_t unclean_epoch; /* 0: unchanged, unless the partition is recovering */
-    int8_t recovering;     /* -1: unchanged */
-    /* The record has replicas but no directories, and `dirs` is all zeros. If the number of replicas stays, so do their directories.
-     * Otherwise Kafka can replay the record only if no directory was known before. */
+    /* The new value for record_partition.unclean_epoch. 0 leaves that field unchanged, except that a
+     * recovering partition gets its current leader epoch there. */
+    int32_t unclean_epoch;
+    int8_t recovering; /* 1 or 0 is the new value; -1 means unchanged */
+    /* True if the record changes the replicas but names no directories. `dirs` is then all zeros. If the
+     * number of replicas stays the same, the list of directories stays the same too. If the number changes,
+     * Kafka can replay the record only if the partition had no known directory before. */
     bool omits_dirs;
     struct ids replicas;
     struct ids isr;
@@ -134,15 +143,17 @@ struct record_partition_change {
 /* The hash function of a SCRAM credential (RFC 5802). */
 enum scram_mechanism { SCRAM_SHA_256 = 1, SCRAM_SHA_512 };
 
-/* The entities to which a quota applies. Each is named, or stands for all that have no quota of their own. */
+/* The kinds of entity to which a client quota applies. For each kind, a struct quota_part either names one
+ * entity (QUOTA_NAMED), or stands for all entities that have no quota of their own (QUOTA_DEFAULT). */
 enum quota_entity { QUOTA_USER, QUOTA_CLIENT, QUOTA_IP, QUOTA_ENTITIES };
 struct quota_part {
-    enum { QUOTA_ANY, QUOTA_NAMED, QUOTA_DEFAULT } how; /* QUOTA_ANY: this part doesn't matter */
+    /* QUOTA_ANY: the quota doesn't depend on this kind of entity. */
+    enum { QUOTA_ANY, QUOTA_NAMED, QUOTA_DEFAULT } how;
     struct slice name;
 };
 struct record_quota {
     struct quota_part of[QUOTA_ENTITIES];
-    struct slice name; /* producer_byte_rate … */
+    struct slice name; /* such as producer_byte_rate */
     double value;
     bool remove;
 };
@@ -150,9 +161,9 @@ struct record_quota {
 struct record_broker_change {
     int32_t id;
     int64_t epoch;
-    int8_t fenced;                 /* -1 unfence, 0 unchanged, 1 fence */
-    int8_t in_controlled_shutdown; /* 0 unchanged, 1 yes */
-    struct uuids dirs;             /* n == -1: unchanged */
+    int8_t fenced;                 /* -1 unfences the broker, 1 fences it, 0 changes nothing */
+    int8_t in_controlled_shutdown; /* 1 begins a controlled shutdown, 0 changes nothing */
+    struct uuids dirs;             /* the broker's log directories; n == -1 means unchanged */
     struct uuids cordoned;
 };
 
@@ -175,29 +186,35 @@ struct meta_record {
     };
 };
 
-const char *quota_entity_name(enum quota_entity e);                /* "user", "client-id", "ip" */
-bool quota_entity_find(struct slice name, enum quota_entity *out); /* false: there is no such entity */
+const char *quota_entity_name(enum quota_entity e); /* returns "user", "client-id" or "ip" */
+/* Finds the kind of entity with this name. Returns false if there is no such kind. */
+bool quota_entity_find(struct slice name, enum quota_entity *out);
 
-/* The lowest metadata.version that has the record's type and all fields that it fills; 0: all have. */
+/* Returns the lowest metadata.version that knows the record's type and all fields that the record fills.
+ * Returns 0 if every version does. */
 int record_metadata_version(const struct meta_record *r);
-/* Appends the record's value. */
+/* Encodes the record as the value of a Kafka record, and appends the bytes to `out`. */
 void record_encode(const struct meta_record *r, struct bytes *out);
-/* E_UNSUPPORTED_VERSION  a frame, type or version that this node doesn't know, or a type that images don't store
- * E_TRUNCATED, E_MALFORMED  not a record
- * E_NOMEM                the arena's limit */
+/* Decodes the value of a Kafka record as a metadata record. The errors:
+ * - E_UNSUPPORTED_VERSION: this node doesn't know the frame, type or version, or images don't store this type
+ *   of record
+ * - E_TRUNCATED, E_MALFORMED: the bytes are not a metadata record
+ * - E_NOMEM: the arena has reached its limit */
 enum err record_decode(struct slice value, struct arena *a, struct meta_record *out);
-const char *record_name(enum record_type type); /* "PARTITION" */
+const char *record_name(enum record_type type); /* returns a name such as "PARTITION" */
 
 /* ---- for tools that show every record, also the types that images don't store ---- */
 struct record_message {
     int16_t type;
     int16_t version;
     const struct proto_type *schema;
-    const void *v; /* the generated struct */
+    const void *v; /* the decoded message, as the struct that is generated from `schema` */
 };
-/* Errors: those of record_decode(). */
+/* Decodes a metadata record of any known type into its generated struct. The errors are those of
+ * record_decode(). */
 enum err record_message_decode(struct slice value, struct arena *a, struct record_message *out);
-/* Converts a message to a record. E_UNSUPPORTED_VERSION: images don't store this type of record. */
+/* Converts a decoded message to a struct meta_record. Returns E_UNSUPPORTED_VERSION if images don't store
+ * this type of record. */
 enum err record_of_message(const struct record_message *m, struct arena *a, struct meta_record *out);
-/* Appends Kafka's name of the type, "TOPIC_RECORD". */
+/* Appends Kafka's name of the record's type, such as "TOPIC_RECORD", to `out`. */
 void record_message_name(const struct record_message *m, struct bytes *out);

@@ -1,15 +1,18 @@
-/* Writes an image as a snapshot, and reads it back. A snapshot is a sequence of Kafka record batches, as in
- * Kafka's .checkpoint files:
+/* Writes a metadata image as a snapshot (KIP-630), and reads it back. A snapshot is a sequence of Kafka
+ * record batches, as in Kafka's .checkpoint files:
  *
- *     control batch    SnapshotHeader, version 0. Tagged fields of ours have the Raft index of the last entry, and
- *                      that of the configuration. A snapshot that Kafka wrote has neither
- *     control batch    the voters (voters.h), if there are any. Kafka puts them into the header's batch
+ *     control batch    SnapshotHeader, version 0. weir adds tagged fields with two Raft indexes: that of the last entry,
+ *                      and that of the entry with the voters. A snapshot that Kafka wrote has neither
+ *     control batch    the voters (voters.h), if there are any. Kafka puts them into the header's batch instead
  *     data batches     the image as records (image_records()), at most SNAPSHOT_BATCH_MAX in each; zstd or plain
  *     control batch    SnapshotFooter, version 0
  *
- * Offsets in the file start at 0. The file's name is <offset>-<epoch>.checkpoint, where offset is the first one
- * after the snapshot. quorum/metadata_snapshot.h handles the file.
- * Loop:   any one thread. The image is only read; the caller holds it until the end.
+ * The offsets inside the file start at 0. The file's name is <offset>-<epoch>.checkpoint, where <offset> is
+ * the first offset of the metadata log that the snapshot doesn't include. This module only handles bytes, and
+ * quorum/metadata_snapshot.h handles the file.
+ *
+ * Loop:   any one thread. The writer only reads the image, and the caller holds a reference to the image
+ *         until the end.
  * Memory: a compression context, one batch, and `out`. */
 #pragma once
 #include "base/compression/codec.h"
@@ -18,10 +21,13 @@
 
 enum {
     SNAPSHOT_BATCH_MAX = 1000,
-    SNAPSHOT_BATCH_BYTES = 1 << 20 /* of records, before they are compressed; the last one may exceed it */
+    /* A batch ends once its records have this many bytes before compression, so its last record may exceed
+     * the limit. */
+    SNAPSHOT_BATCH_BYTES = 1 << 20
 };
 
-/* Names a snapshot. It holds everything before `offset`; `epoch` is that of its last record. */
+/* Identifies a snapshot. The snapshot includes all records of the metadata log before `offset`, and `epoch`
+ * is the leader epoch of the last of those records. */
 struct snapshot_id {
     int64_t offset;
     int32_t epoch;
@@ -31,36 +37,40 @@ struct snapshot_writer {
     struct image_records records;
     const struct image *image;
     struct voters voters;
-    struct arena arena; /* of one step */
+    struct arena arena; /* temporary memory for one batch */
     struct bytes values;
     struct codec_cache *codecs;
     enum { SNAPSHOT_HEAD, SNAPSHOT_DATA, SNAPSHOT_FOOT, SNAPSHOT_DONE } stage;
-    int64_t offset; /* of the next record in the file */
+    int64_t offset; /* the offset that the next record gets inside the file */
 };
-/* voters: NULL for none. */
+/* Begins to write a snapshot of the image `i`. `voters` may be NULL for a snapshot without voters. */
 void snapshot_start(struct snapshot_writer *w, struct heap *h, const struct image *i,
                     const struct voters *voters);
-/* Appends one batch of at most `max` records (1 .. SNAPSHOT_BATCH_MAX), or the header with the voters. false: that was the last. */
+/* Appends the next part of the snapshot to `out`: the header with the voters, one batch of at most `max`
+ * records (1 .. SNAPSHOT_BATCH_MAX), or the footer. Returns false after the last part. */
 bool snapshot_write_batch(struct snapshot_writer *w, int max, struct bytes *out);
-void snapshot_end(struct snapshot_writer *w); /* at any time */
+void snapshot_end(struct snapshot_writer *w); /* frees the writer, even if the snapshot isn't complete */
 
-/* Reads a checkpoint, batch by batch from the start of the file. */
+/* Reads a snapshot (a .checkpoint file) batch by batch, from the start of the file. */
 struct snapshot_reader {
     struct free_list *free_list;
     struct image *draft;
-    struct voters voters; /* n is 0 if the file has none */
+    struct voters voters; /* voters.n is 0 if the file names no voters */
     struct arena arena;
     struct codec_cache *codecs;
-    int64_t offset; /* of the next record in the file */
+    int64_t offset; /* the offset that the next record inside the file must have */
     bool header;
     bool footer;
-    char why[REFUSAL_TEXT_MAX]; /* names the record that was refused; empty: none was */
+    char why[REFUSAL_TEXT_MAX]; /* describes the record that was refused; empty if no record was refused */
 };
 void snapshot_read_start(struct snapshot_reader *r, struct free_list *fl);
-/* Takes the first batch of `in`. E_TRUNCATED: no whole batch is there; E_CORRUPT_MESSAGE, E_MALFORMED,
+/* Reads and applies the first batch of `in`, and sets *used to that batch's length. Returns E_TRUNCATED if
+ * `in` doesn't hold a whole batch. An invalid batch gives E_CORRUPT_MESSAGE, E_MALFORMED or
  * E_UNSUPPORTED_VERSION. */
 enum err snapshot_read_batch(struct snapshot_reader *r, struct slice in, size_t *used);
-/* Returns the control batch without its first record, if that is a SnapshotHeader. */
+/* Returns the control batch without its first record, if that record is a SnapshotHeader. Otherwise returns
+ * the batch unchanged. */
 struct batch_content snapshot_skip_header(const struct batch_content *c);
-/* The image, sealed, as of offset - 1; E_TRUNCATED: the footer is missing. Frees what the reader holds. */
+/* Ends the reading, and frees the reader's memory. *out gets the sealed image, whose last record has the
+ * offset `offset` - 1. Returns E_TRUNCATED if the snapshot's footer is missing. */
 enum err snapshot_read_end(struct snapshot_reader *r, int64_t offset, int32_t epoch, struct image **out);

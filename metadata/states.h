@@ -17,8 +17,8 @@
 enum partition_state { PARTITION_NONEXISTENT, PARTITION_NEW, PARTITION_ONLINE, PARTITION_OFFLINE };
 enum replica_state { REPLICA_NONEXISTENT, REPLICA_NEW, REPLICA_ONLINE, REPLICA_OFFLINE };
 
-/* p may be NULL: no such partition. */
+/* Returns the state of the partition. If `p` is NULL, the state is PARTITION_NONEXISTENT. */
 enum partition_state partition_state(const struct image *i, const struct image_partition *p);
 enum replica_state replica_state(const struct image *i, const struct image_partition *p, int32_t broker);
-const char *partition_state_name(enum partition_state s); /* "Online" */
+const char *partition_state_name(enum partition_state s); /* returns a name such as "Online" */
 const char *replica_state_name(enum replica_state s);

@@ -14,14 +14,18 @@ enum topic_name_fault {
     TOPIC_NAME_LONG,
     TOPIC_NAME_CHARS
 };
-enum topic_name_fault topic_name_fault(struct slice name); /* null is empty */
+/* Returns what is wrong with the name, or TOPIC_NAME_FINE. A null name counts as empty. */
+enum topic_name_fault topic_name_fault(struct slice name);
 
 static inline bool topic_name_ok(struct slice name)
 {
     return topic_name_fault(name) == TOPIC_NAME_FINE;
 }
-/* With more partitions, "<topic>-<partition>" would exceed the 255 bytes of a file name. At least 100,000 for a valid name. */
+/* Returns the most partitions that a topic with this name can have. With more, the directory name
+ * "<topic>-<partition>" would exceed the 255 bytes of a file name. The result is at least 100,000 for a valid
+ * name. */
 int32_t topic_partitions_max(struct slice name);
-bool topic_is_internal(struct slice name); /* it stores a coordinator's state */
-/* The metadata log as a topic. */
+/* Returns true for a topic that stores a coordinator's state, such as __consumer_offsets. */
+bool topic_is_internal(struct slice name);
+/* The topic name under which Kafka's requests and directories refer to the metadata log. */
 #define METADATA_TOPIC "__cluster_metadata"

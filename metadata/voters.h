@@ -1,48 +1,60 @@
-/* The control batches of the metadata log: who votes, and who leads. Kafka reads them all.
+/* Writes and reads the control batches of the metadata log, which say who the voters of the quorum are, and
+ * who leads. Kafka can read all of these batches. There are two kinds: a *configuration* lists the voters,
+ * and a *barrier* begins a new leader's epoch.
  *
  *     batch          records                     where
  *     configuration  KRaftVersion [KRaftVoters]  first in every log (epoch 1), second in every snapshot, and at each change
  *     barrier        LeaderChange                first in every later epoch
  *
- * Every record has version 0, and Kafka's fields have node ids.
+ * A voter has two ids. The *node id* is Kafka's node.id. The *server id* is what the Raft library uses, and
+ * it stands for one metadata directory of that node. The first voters of a cluster have the server id node.id
+ * + 1, because Raft has no server 0. A voter that is added later has a server id that is derived from its
+ * directory id.
  *
- * KRaftVersion has kraft.version (0: the voters are fixed; 1: they can be added and removed). Its tagged fields are ours, and hold the
- * whole configuration (proto/schema/KRaftVersionRecord.msg). weir reads only this record.
+ * Every record has version 0, and the fields that Kafka defines hold node ids.
  *
- * KRaftVoters repeats the configuration for Kafka. It omits a voter that is still catching up, because Kafka would count its vote. With
- * kraft.version 0 the record is absent: Kafka takes fixed voters from its settings, and can't write a snapshot if its log names them.
+ * KRaftVersion has kraft.version: at 0 the voters are fixed, and at 1 they can be added and removed
+ * (KIP-853). weir adds tagged fields to this record, which hold the whole configuration
+ * (proto/schema/KRaftVersionRecord.msg). weir reads its configuration only from this record.
  *
- * Kafka's controllers write these records without our tags, and with kraft.version 0 not at all. KRaftVoters may come alone, and both may
- * follow a LeaderChange in its batch.
+ * KRaftVoters repeats the configuration for Kafka. The record omits a voter that is still catching up,
+ * because Kafka would count that voter's vote. With kraft.version 0 the record is absent: Kafka then takes
+ * the voters from its settings, and can't write a snapshot if its log names voters.
  *
- * A voter has a node id and a server id. Raft uses the server id, which stands for one directory. For the first voters of a cluster it is
- * node.id + 1, because Raft has no server 0. For voters that are added later it is derived from the directory id.
+ * Kafka's controllers write these two records without weir's tagged fields, and with kraft.version 0 not at
+ * all. In Kafka's logs, KRaftVoters may come alone, and both records may follow a LeaderChange in the same
+ * batch.
  *
- * Loop: any. Memory: plain structs, nothing to free. */
+ * Loop:   any.
+ * Memory: plain structs, nothing to free. */
 #pragma once
 #include "metadata/batches.h"
 
 enum { VOTERS_MAX = 7, VOTER_NAME_MAX = 255 };
 
-enum voter_role { VOTER_VOTES, VOTER_STANDBY, VOTER_SPARE }; /* as numbered in the files */
+/* A voter's role in Raft. Only VOTER_VOTES counts towards a majority. The numbers are stored in the files. */
+enum voter_role { VOTER_VOTES, VOTER_STANDBY, VOTER_SPARE };
 
-/* The controller listener of a voter. Only Kafka's nodes look it up in the log. All zero: not known. */
+/* The address of a voter's controller listener. Only Kafka's nodes look this address up in the metadata log.
+ * All fields are zero if the address isn't known. */
 struct voter_endpoint {
     char listener[VOTER_NAME_MAX + 1];
     char host[VOTER_NAME_MAX + 1];
     uint16_t port;
 };
-/* Returns the zero endpoint if the port is 0, or a name is empty, too long or has a NUL. */
+/* Builds an endpoint. Returns an endpoint of all zeros if the port is 0, or if `listener` or `host` is empty,
+ * is too long or contains a NUL. */
 struct voter_endpoint voter_endpoint_of(struct slice listener, struct slice host, uint16_t port);
 struct image;
-/* Returns the endpoint with which a controller has registered that listener, or the zero endpoint. */
+/* Returns the address that the controller `node` has registered for this listener, or an endpoint of all
+ * zeros if it has registered none. */
 struct voter_endpoint registered_voter_endpoint(const struct image *image, int32_t node,
                                                 const char *listener);
 
 struct voter {
     int32_t server_id;
     int32_t node;
-    struct uuid directory_id; /* zero: not known */
+    struct uuid directory_id; /* zero if the directory isn't known */
     enum voter_role role;
     struct voter_endpoint endpoint; /* recorded only with kraft.version 1 */
 };
@@ -50,32 +62,45 @@ struct voter {
 struct voters {
     int n;
     int16_t kraft_version;
-    /* Kafka's controllers have named them, so they are no configuration for our Raft. */
+    /* True if this list of voters was read from records that Kafka's controllers wrote. weir's Raft can't use
+     * such a list as its configuration. */
     bool written_by_kafka;
-    /* Kafka has more than VOTERS_MAX. The first ones are enough for a broker to find the leader. */
+    /* True if Kafka's list has more than VOTERS_MAX voters, so that `v` has only the first ones. Those are
+     * enough for a broker to find the leader. */
     bool is_partial;
-    /* This configuration or an earlier one ended a takeover. Only 0.3.0 uses that, to allow delegation tokens. */
+    /* True if this configuration, or an earlier one, completed the takeover of the quorum from Kafka's
+     * controllers. Only release 0.3.0 uses this flag, to allow delegation tokens. */
     bool from_kafka;
     struct voter v[VOTERS_MAX];
-    /* Node id + 1 of a fixed voter whose old directory was removed and whose new one isn't added yet; 0: none. */
+    /* Set while the disk of a fixed voter is being replaced: the voter's old directory was removed from the
+     * configuration, and its new directory isn't added yet. The value is that voter's node id + 1, or 0 if no
+     * disk is being replaced. */
     int32_t awaited;
-    /* From a snapshot's header: the Raft index of its last entry, and of this configuration. 0 in the log. */
+    /* Two Raft indexes from a snapshot's header: that of the snapshot's last entry, and that of the entry
+     * with this configuration. Both are 0 if the configuration was read from the log. */
     int64_t index;
     int64_t configuration_index;
 };
 
-int32_t voter_initial_server_id(int32_t node);                  /* the server id of an initial voter */
-int32_t voter_added_server_id(const struct uuid *directory_id); /* 31 bits, the highest one set */
-/* Return the voter's index in voters->v, or -1. */
+/* Returns the Raft server id of one of the cluster's first voters, which is node + 1. */
+int32_t voter_initial_server_id(int32_t node);
+/* Returns the Raft server id of a voter that is added later. The id is derived from the directory id, and has
+ * 31 bits, of which the highest is set. */
+int32_t voter_added_server_id(const struct uuid *directory_id);
+/* These two return the voter's index in voters->v, or -1 if there is no such voter. */
 int voters_index_by_server(const struct voters *voters, int32_t server_id);
 int voters_index_by_node(const struct voters *voters, int32_t node);
-/* The voter with this node id and this directory. A voter whose directory isn't recorded (zero) matches any. */
+/* Returns the index in voters->v of the voter with this node id and this directory, or -1. A voter whose
+ * directory id isn't recorded (zero) matches any directory. */
 int voters_index_by_directory(const struct voters *voters, int32_t node, const struct uuid *directory_id);
-int voters_count_voting(const struct voters *voters);                      /* how many vote */
-bool voters_is_only_voter(const struct voters *voters, int32_t server_id); /* true: only this one votes */
+/* Counts the voters with the role VOTER_VOTES. */
+int voters_count_voting(const struct voters *voters);
+/* Returns true if `server_id` is the only voter with the role VOTER_VOTES. */
+bool voters_is_only_voter(const struct voters *voters, int32_t server_id);
 
-/* voters_write_batch() appends a configuration, which takes voters_record_count() offsets. barrier_write_batch() appends a barrier, which
- * takes one; `leader` is a server id. */
+/* voters_write_batch() appends a control batch that lists the voters, and voters_record_count() returns how
+ * many offsets that batch takes. barrier_write_batch() appends the LeaderChange batch that begins an epoch,
+ * which takes one offset; its `leader` is a Raft server id. */
 int voters_record_count(const struct voters *voters);
 void voters_write_batch(const struct batch_place *at, const struct voters *voters, struct arena *a,
                         struct bytes *out);
@@ -86,14 +111,19 @@ void barrier_write_batch(const struct batch_place *at, int32_t leader, const str
 bool is_voters_batch(const struct batch_content *c);
 /* Returns true if the batch is a barrier: the LeaderChange record that starts an epoch. */
 bool is_barrier_batch(const struct batch_content *c);
-/* E_MALFORMED; E_UNSUPPORTED_VERSION: of a newer version, written by Kafka, or with too many voters. */
+/* Reads the voters from a control batch that weir has written. Returns E_MALFORMED for an invalid batch.
+ * Returns E_UNSUPPORTED_VERSION if the batch has a newer version, was written by Kafka, or has too many
+ * voters. */
 enum err voters_read(const struct batch_content *c, struct arena *a, struct voters *out);
-/* The same for an encoded batch. */
+/* Like voters_read(), but for a batch that is still encoded. */
 enum err voters_parse_batch(struct slice batch, struct heap *h, struct voters *out);
-/* If Kafka has written this batch and it names voters, puts them into *out, each with its first endpoint, and returns E_OK. Otherwise *out
- * stays as it is. E_NOENT: the batch is weir's, or names no voters. E_UNSUPPORTED_VERSION. E_MALFORMED. */
+/* Reads the voters from a control batch that Kafka has written, each with its first endpoint, into *out.
+ * Returns E_NOENT if weir has written the batch, or if the batch names no voters. The other errors are
+ * E_UNSUPPORTED_VERSION and E_MALFORMED. After any error, *out is unchanged. */
 enum err voters_read_kafka(const struct batch_content *c, struct arena *a, struct voters *out);
-/* Returns true if the batch begins with a KRaftVersion or KRaftVoters record of Kafka's. */
+/* Returns true if the batch begins with a KRaftVersion or KRaftVoters record that Kafka has written. */
 bool is_kafka_voters_batch(const struct batch_content *c, struct arena *a);
-/* Returns true if a controller can start from a snapshot with these voters. It can't if they, or the snapshot, come from Kafka. */
+/* Returns true if a weir controller can start from the snapshot that these voters were read from. A
+ * controller can't if Kafka has written the voters or the snapshot, because the Raft indexes or weir's
+ * configuration are then missing. */
 bool voters_have_raft_place(const struct voters *voters);

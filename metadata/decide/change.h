@@ -1,29 +1,39 @@
-/* Changes one partition: its ISR, ELR, leader, replicas and directories. Every decision that changes a partition
- * uses this, so the rules of leader election are in one place (KIP-966 and KIP-455).
+/* Changes the state of one partition: its ISR, ELR, leader, replicas and directories. Every decision of the
+ * controller that changes a partition uses this module, so the rules for electing leaders (KIP-966) and for
+ * reassignments (KIP-455) are in one place.
  *
  *   changer_init ─► changer_set_topic ─► changer_begin_change ─► set the new values in `struct change` ─► changer_emit_change
  *
- * changer_emit_change() writes one record, or none if nothing has changed and ch->is_proposal isn't set.
+ * changer_emit_change() writes one metadata record. It writes none if nothing has changed and ch->is_proposal
+ * isn't set.
  *
- * A replica may lead if it is in the ISR, its broker is active and its directory is online. A leader stays as long as it may lead, except
- * in a preferred election. If the ISR is empty, the logs are compared (election.h). Where no witnesses are kept (witnesses.h), a member of
- * the ELR leads instead, as in Kafka; if there is none, the last leader does.
+ * A broker is *active* if it is registered, unfenced and not shutting down. A *witness* is a replica that has
+ * received every committed record (election/witnesses.h). The *tip* is the newest metadata, including
+ * uncommitted records.
  *
- * Every change also acts on the health of the replicas (broker_health.h):
- *  1. Of the replicas that may lead, one with the best health does. So a leader hands over only to a healthier replica, and an unhealthy one
- *     leads rather than none. A preferred election doesn't choose a worse replica. Verified replicas go first, but nobody
- *     hands over or leaves the ISR for being unverified.
- *  2. A follower that is less healthy than its leader, or can't reach it, leaves the ISR, the worst first. But the ISR keeps
- *     min.insync.replicas: below that the high watermark stands still, which is no better than waiting for an unhealthy follower.
- *  3. If the leader's damage keeps a follower from catching up, and only a witness outside the ISR is healthier, the ISR is emptied.
+ * A replica may lead if it is in the ISR, its broker is active and its directory is online. A leader stays as
+ * long as it may lead, except in a preferred election. If the ISR is empty, the replicas' logs are compared
+ * (election/election.h). For a partition whose witnesses aren't tracked, a member of the ELR leads instead,
+ * as in Kafka; if the ELR is empty too, the last leader leads.
  *
- * An unclean election must be allowed by the request or by unclean.leader.election.enable. It may take any active
- * replica, makes it the whole ISR and marks the partition as recovering.
+ * Every change also acts on the health that the brokers report for their replicas (broker_health.h):
+ * 1. Of the replicas that may lead, one with the best health leads. So a leader hands over only to a
+ *    healthier replica, and an unhealthy leader is better than no leader. A preferred election doesn't choose
+ *    a less healthy replica. Replicas with a verified log are chosen before unverified ones, but no replica
+ *    loses its leadership or leaves the ISR for being unverified.
+ * 2. A follower leaves the ISR if it is less healthy than its leader, or can't reach its leader. The worst
+ *    follower leaves first. But the ISR keeps min.insync.replicas members: with fewer, the high watermark
+ *    stands still, which is no better than waiting for an unhealthy follower.
+ * 3. The ISR is emptied if the leader's damaged records keep a follower from catching up, and the only
+ *    healthier replica is a witness outside the ISR. That witness can then be elected.
  *
- * Memory: the lists in a record aren't copies. They belong to the tip, the request or the decision's work
+ * An unclean election must be allowed by the request or by unclean.leader.election.enable. It may choose any
+ * active replica, makes that replica the whole ISR, and marks the partition as recovering.
+ *
+ * Memory: the lists in a record aren't copies. They point into the tip, the request or the decision's work
  *         arena.
- * Always: after changer_emit_change(), ISR and ELR are subsets of the replicas and don't overlap; the leader is in the
- *         ISR, or -1. */
+ * Always: after changer_emit_change(), the ISR and the ELR are subsets of the replicas, and don't overlap.
+ *         The leader is in the ISR, or is -1. */
 #pragma once
 #include "base/containers/map.h"
 #include "metadata/decide/decide.h"
@@ -31,98 +41,134 @@
 
 enum { NOBODY = -1 };
 
-/* The context for the partition changes of one decision, including broker states that the tip doesn't show yet. */
+/* The context that all partition changes of one decision share. It includes changes of brokers that the same
+ * decision makes, and that the metadata in `tip` therefore doesn't show yet. */
 struct changer {
     const struct image *tip;
     struct ctl_out *out;
-    int32_t removed; /* this broker leaves every ISR and may not lead, whatever the tip says */
-    int32_t added;   /* this broker may lead, though it is fenced in the tip */
-    /* This broker may have lost unsynced records: it leaves every ISR, and the ELR unless the topic is
-     * durable. */
+    /* A broker that leaves every ISR and may not lead, whatever `tip` says about it; or NOBODY. */
+    int32_t removed;
+    int32_t added; /* a broker that may lead, although `tip` shows it as fenced; or NOBODY */
+    /* A broker that may have lost unsynced records, or NOBODY. That broker leaves every ISR. It also leaves
+     * the ELR, except in topics with log.durable. */
     int32_t unclean;
-    bool has_lost_disk;   /* that broker has, so it leaves the ELR of durable topics too */
-    int32_t unregistered; /* this broker is gone for good: it leaves the ELR, and is no witness any more */
-    int timed_out;        /* counts the leaders that were elected without a witness that is away */
+    /* The broker `unclean` has lost a disk, so it also leaves the ELR of topics with log.durable. */
+    bool has_lost_disk;
+    /* A broker that is gone for good, or NOBODY. That broker leaves the ELR, and no longer counts as having
+     * all committed records. */
+    int32_t unregistered;
+    /* Counts the leaders that were elected after a timeout, without the log of a replica that had all
+     * committed records (ELECTION_TIMED_OUT). */
+    int timed_out;
     enum {
         ALONE_AS_OTHERS,
         ALONE_STAYS,    /* partitions with one replica aren't changed */
-        ALONE_NEW_EPOCH /* their leader stays, with a new epoch */
+        ALONE_NEW_EPOCH /* partitions with one replica keep their leader, but get a new leader epoch */
     } alone;
-    bool elr;        /* eligible.leader.replicas.version is on */
-    bool remembers;  /* later changes of this decision see the earlier ones */
-    struct map seen; /* topic id and partition number -> struct seen */
+    bool elr;       /* the feature eligible.leader.replicas.version is on */
+    bool remembers; /* later changes of a partition in this decision see the earlier changes */
+    /* If `remembers` is set: maps a topic id and a partition number to the partition's state after this
+     * decision's changes (struct seen). */
+    struct map seen;
     const struct image_topic *topic;
-    int min_isr;          /* of that topic; a partition may have fewer replicas */
-    bool unclean_allowed; /* unclean.leader.election.enable of that topic */
-    bool durable;         /* its log.durable: replicated records are on disk */
-    int moving; /* how many of its partitions the operator moves; counted only if the topic has throttles */
+    int min_isr;          /* min.insync.replicas of `topic`; a partition may have fewer replicas than that */
+    bool unclean_allowed; /* unclean.leader.election.enable of `topic` */
+    bool durable;         /* log.durable of `topic`: replicas sync records before they acknowledge them */
+    /* The number of partitions of `topic` that an operator is reassigning. They are counted only if the topic
+     * has replication throttles. */
+    int moving;
 };
 
 enum election {
     ELECT_ONLINE,
     ELECT_PREFERRED,
-    ELECT_UNCLEAN, /* the topic allows it */
-    ELECT_FORCED,  /* an unclean one, on request */
-    ELECT_EMPTY    /* the same, and the leader begins an empty log */
+    ELECT_UNCLEAN, /* an unclean election is allowed by the topic's settings */
+    ELECT_FORCED,  /* an unclean election that an operator has asked for */
+    ELECT_EMPTY    /* like ELECT_FORCED, but the new leader begins with an empty log */
 };
 
-/* The new state of a partition; fields that aren't set stay as they are. */
+/* One change of a partition. changer_begin_change() fills the fields with the partition's current state, and
+ * the caller overwrites those that are to change. */
 struct change {
     struct record_partition old;
-    enum election election; /* ELECT_UNCLEAN if the topic allows it, else ELECT_ONLINE */
+    /* Begins as ELECT_UNCLEAN if the topic allows unclean elections, else as ELECT_ONLINE. */
+    enum election election;
     struct ids replicas;
     struct ids isr;
     struct ids removing;
     struct ids adding;
     bool recovering;
-    /* The leader has proposed `isr`. Then the partition epoch always rises, and an unhealthy leader stays. */
+    /* True if the partition's leader has proposed `isr` with an AlterPartition request. Then the partition
+     * epoch always rises, and the leader keeps its leadership even if it is unhealthy. */
     bool is_proposal;
-    int32_t dir_broker; /* the broker whose replica is in `dir` now, or NOBODY */
+    int32_t dir_broker; /* the broker whose replica is now in the log directory `dir`, or NOBODY */
     struct uuid dir;
-    int32_t emptied; /* this broker copies its replica anew, and is no witness any more; or NOBODY */
+    /* A broker that copies its replica anew, and so no longer counts as having all committed records; or
+     * NOBODY. */
+    int32_t emptied;
     /* The results of changer_emit_change(). */
     struct record_partition now;
     bool is_unclean;
 };
 
-/* remembers: set it if the decision may change a partition twice. */
+/* Begins the partition changes of one decision. Set `remembers` if the decision may change the same partition
+ * twice, so that the second change sees the first. */
 void changer_init(struct changer *c, const struct image *tip, struct ctl_out *o, bool remembers);
 void changer_end(struct changer *c);
 void changer_set_topic(struct changer *c, const struct image_topic *t);
-bool changer_begin_change(struct changer *c, int32_t index, struct change *ch); /* false: no such partition */
-/* Applies rule 2 to ch->isr, which a leader has proposed. Returns false if that undoes all of the proposed changes. */
+/* Fills `ch` with the current state of partition `index` of the topic that changer_set_topic() has set.
+ * Returns false if the topic has no such partition. */
+bool changer_begin_change(struct changer *c, int32_t index, struct change *ch);
+/* Removes unhealthy followers from ch->isr, which the partition's leader has proposed (rule 2 at the head of
+ * this file). Returns false if that undoes all of the proposed changes. */
 bool changer_filter_proposal(struct changer *c, struct change *ch);
-void changer_depose_blocking_leader(struct changer *c, struct change *ch); /* applies rule 3 to ch->isr */
-/* The health of replica `id` as a follower of `leader`: it also counts as cut off if it can't fetch from that broker. With NOBODY, its
- * health as a leader. */
+/* Empties ch->isr if the leader's damaged records keep a follower from catching up, and only a replica
+ * outside the ISR could lead better (rule 3 at the head of this file). */
+void changer_depose_blocking_leader(struct changer *c, struct change *ch);
+/* Returns the health of the replica on broker `id` as a follower of broker `leader`. A replica that can't
+ * fetch from `leader` counts as HEALTH_CUT_OFF, or worse. If `leader` is NOBODY, returns the replica's health
+ * as a leader. */
 enum replica_health changer_health(const struct changer *c, const struct change *ch, int32_t id,
                                    int32_t leader);
-/* False if removing these replicas would leave no witness in the ISR, or delete a copy of the acknowledged records and leave fewer than
- * min.insync.replicas in sync. One power cut could then lose those records. Also false while too few of those that stay are whole:
- * they may need the others for their repair. An unregistered broker isn't waited for. */
+/* Returns true if the replicas `gone` can be removed from the partition without risking records. Returns
+ * false in three cases:
+ * - The ISR would keep no replica that is known to have all committed records.
+ * - A copy of the acknowledged records would be deleted, and fewer than min.insync.replicas would stay in
+ *   sync. One power cut could then lose those records.
+ * - Too few of the remaining replicas are undamaged, so they may need the replicas `gone` for their repair.
+ *   This case doesn't keep a replica whose broker is unregistered. */
 bool changer_may_remove(const struct changer *c, const struct change *ch, struct ids gone);
-/* Completes a reassignment if possible, elects a leader, and writes the record. false: nothing has changed. */
+/* Completes the partition's reassignment if possible, elects a leader, and writes the change as a metadata
+ * record. Returns false, and writes no record, if nothing has changed. */
 bool changer_emit_change(struct changer *c, struct change *ch);
 
-/* Selects the partitions that changer_walk() changes. The walk removes the brokers c->removed and c->unclean from their ISR and ELR,
- * and elects leaders. */
+/* Selects the partitions that changer_walk() changes. In each selected partition, the walk removes the
+ * brokers c->removed and c->unclean from the ISR, updates the ELR, and elects a leader. */
 enum change_walk {
-    WALK_ISR = 1,      /* those with one of these brokers in the ISR or ELR, or as leader */
-    WALK_NO_LEADER = 2 /* those without a leader */
+    /* The partitions that have c->removed or c->unclean as leader, in the ISR or in the ELR. */
+    WALK_ISR = 1,
+    WALK_NO_LEADER = 2 /* the partitions without a leader */
 };
-/* Works in steps. false: the decision must return, and continue here when it is called again. */
+/* Updates the ISR and the leader of all partitions that `what` selects, in steps. Returns true when all
+ * partitions are done. After false, the decision must return, and must call this function again in its next
+ * step. */
 bool changer_walk(struct changer *c, struct walk *w, enum change_walk what);
-/* The same for partitions whose replica on c->removed is in one of these directories. */
+/* Like changer_walk(), but for the partitions whose replica on the broker c->removed is in one of the log
+ * directories `dirs`. */
 bool changer_walk_dirs(struct changer *c, struct walk *w, struct uuids dirs);
 
-/* These two emit the change (reassign.c). The caller has checked `target`. */
+/* These two start and cancel a partition's reassignment, and write the record themselves (reassign.c). The
+ * caller has checked that `target` is a valid list of replicas. */
 void reassignment_start(struct changer *c, struct change *ch, struct ids target, enum election election);
 struct api_error reassignment_cancel(struct changer *c, struct change *ch);
 bool partition_is_reassigning(const struct record_partition *p);
 struct ids ids_without(struct ctl_out *o, struct ids from, struct ids gone);
 
-/* False while metadata.version is too old: brokers then have no directories, and those of replicas are all zeros. */
+/* Returns true if metadata.version is new enough to record log directories (KIP-858). Before that, brokers
+ * register no directories, and the directory ids of all replicas are zero. */
 bool directories_recorded(const struct image *i);
-/* The directory of a new replica: known if the broker has only one; else DIR_UNASSIGNED until the broker reports it. */
+/* Returns the log directory to record for a new replica on this broker. If the broker has only one directory,
+ * that is the result. Otherwise the result is DIR_UNASSIGNED, until the broker reports which directory it has
+ * chosen. */
 struct uuid directory_for_new_replica(const struct image *tip, int32_t broker);
 bool directory_is_online(const struct image_broker *b, struct uuid dir);

@@ -1,47 +1,73 @@
-/* Elects the leader of a partition whose ISR is empty, by comparing the logs of its replicas. Pure. tests/model checks these rules.
+/* Elects the leader of a partition whose ISR is empty, by comparing the logs that its replicas report. The
+ * aim is to lose no committed record, even if one replica's disk is bad. The code is pure, and tests/model
+ * checks these rules.
  *
- * When:
- *  1. A whole witness (witnesses.h) whose process has been in the ISR leads at once. It knows its log from memory.
- *  2. Otherwise all replicas are awaited. After the timeout, two witnesses suffice, or the only one, or one that was closed cleanly and
- *     matches its manifest, or one that has kept running and whose whole log counts by rule 3. An unclean election needs none.
- * Who:
- *  3. The longest log leads, of those that have lost at no fork. Damaged offsets that no replica can supply don't count, but their
- *     repair is awaited until the timeout. They do count before good records that may be committed.
- *  4. Where logs fork, a branch with two witnesses wins. Otherwise the one with the highest stored epoch does (followed_epoch), or else
- *     the one with the newest batch. What a replica has stored describes that leader's log, so it counts for any log that agrees with it.
- *  5. Kafka stores no epochs. So if a witness at the fork comes from Kafka, the others have a say only with an
- *     epoch that is at least that of its move to weir.
+ * Words:
+ * - A *witness* is a replica that has received every committed record (witnesses.h).
+ * - Two logs *fork* at the first offset where they have different records. The logs that agree with each
+ *   other there form a *branch*.
+ * - A replica's *stored epoch* (followed_epoch) is the epoch of the last leader that it has followed. The
+ *   replica stores that epoch on its disk, with the epochs of that leader's log.
+ * - The *timeout* is leader.election.timeout.ms.
  *
- * No committed record is lost. Of two witnesses one is intact. It has the record, and has stored the epoch of the commit or a later one.
- * All leaders since then have had the record too. So a branch that forks off before it has only lower stored epochs, and no intact
- * witness: it loses. A disk may lose its stored epoch, but can't invent one. The logs that are left agree, so the longest has the record.
- * A power cut may take the record from the intact witness, but not its stored epoch, which then counts for the copy on the bad disk.
+ * When a leader is elected:
+ * 1. An undamaged witness leads at once if its current process has been in the ISR. Such a process knows its
+ *    log from memory.
+ * 2. Otherwise the election waits for the reports of all replicas. After the timeout, any of these suffices:
+ *    two witnesses; the only witness; a witness whose log was closed cleanly and matches its manifest; a
+ *    witness that has kept running, and whose whole log counts by rule 3. An unclean election needs no
+ *    witness.
+ * Who is elected:
+ * 3. Of the logs that have lost at no fork, the longest leads. Damaged offsets that no replica can supply
+ *    don't count towards a log's length, but the election waits for their repair until the timeout. Such
+ *    offsets do count if good records follow them that may be committed.
+ * 4. Where logs fork, a branch with two witnesses wins. Otherwise the branch with the highest stored epoch
+ *    wins, or else the branch with the newest batch. What a replica has stored describes its leader's log, so
+ *    the stored epoch counts for any log that agrees with that leader's log.
+ * 5. Kafka writes no stored epoch. So if a witness at the fork was last written by Kafka, other replicas have
+ *    a say only if their stored epoch is at least the epoch in which that witness moved to weir.
  *
- * That doesn't cover what Kafka has committed, until a witness has followed a leader on this version. Rule 5 keeps those records on intact
- * disks, and no rule can do more: of two logs from Kafka that differ, either may be the one that was damaged or put back.
+ * Why no committed record is lost: of two witnesses, one has an intact disk. The intact witness has the
+ * record, and has stored the epoch of the commit or a later epoch. All leaders since then have had the record
+ * too. So a branch that forks off before the record has only lower stored epochs, and no intact witness, and
+ * therefore loses. A bad disk may lose its stored epoch, but can't invent one. The remaining logs agree, so
+ * the longest has the record. A power cut may take the record from the intact witness, but not the stored
+ * epoch, which then counts for the copy on the bad disk.
  *
- * Always: the leader has reported a log. The numbers in a report are only compared, so they may have any value. */
+ * That argument doesn't cover records that Kafka has committed, until a witness has followed a leader on this
+ * version of weir. Rule 5 keeps those records if the disks are intact. No rule can do more: if two logs from
+ * Kafka differ, either may be the one that was damaged or put back to an older state.
+ *
+ * Always: the elected leader has reported a log. The numbers in a report are only compared, so they may have
+ *         any value. */
 #pragma once
 #include "metadata/broker_health.h"
 
 enum { SUMMARY_EPOCHS_MAX = 16, SUMMARY_DAMAGE_MAX = 4 };
-/* In one heartbeat, and in one status. With their epochs and damage, they must stay within a client's limit of elements. */
+/* The most logs that one heartbeat, or one status response, reports. Together with their lists of epochs and
+ * damaged ranges, the reports must stay within a client's limit on the elements of a message. */
 enum { LOG_REPORTS_MAX = 1000 };
 enum { LOADING_TIMEOUTS = 6 };
 
-/* A replica's log while its partition has no leader. Nothing appends to it or truncates it then. */
+/* What a broker reports about its replica's log while the partition has no leader. Without a leader, nothing
+ * appends to the log or truncates it. */
 struct log_summary {
     struct uuid topic;
     int32_t index;
-    int32_t leader_epoch; /* of the partition */
-    bool offline;         /* the log can't be opened, and the rest is zero */
+    int32_t leader_epoch; /* the partition's leader epoch when the report was made */
+    bool offline;         /* the log can't be opened; the fields below are then zero */
     bool verified, damaged;
-    bool durable;          /* log.durable */
-    bool was_in_sync;      /* this process has had the log open as a member of the ISR */
-    bool stopped_cleanly;  /* in the broker epoch that the controller knew before this one */
-    bool written_by_kafka; /* Kafka has run up to followed_epoch, and nothing is stored */
-    /* A checksum proves that the log up to followed_end is a part of the log of that epoch's leader. A replica stores this before it
-     * acknowledges a record, and before it joins or proposes an ISR. */
+    bool durable;     /* the topic has log.durable */
+    bool was_in_sync; /* the broker's current process has had the log open as a member of the ISR */
+    /* The broker has shut down cleanly in its previous broker epoch, which is the last one that the
+     * controller knew before the current one. */
+    bool stopped_cleanly;
+    /* Kafka has written this log up to the leader epoch followed_epoch, and weir has stored no epoch for it
+     * yet. */
+    bool written_by_kafka;
+    /* The epoch of the last leader that this replica has followed. A checksum proves that this log, up to the
+     * offset followed_end, is a part of that leader's log. A replica stores both numbers on its disk before
+     * it acknowledges a record, and before it joins or proposes an ISR. */
     int32_t followed_epoch;
     int64_t followed_end;
     int64_t start, hw, end;
@@ -49,41 +75,50 @@ struct log_summary {
     struct summary_epoch {
         int32_t epoch;
         int64_t start;
-    } epochs[SUMMARY_EPOCHS_MAX];                    /* the newest ones, in rising order */
-    struct summary_epoch stored[SUMMARY_EPOCHS_MAX]; /* the same for the log of followed_epoch's leader */
+    } epochs[SUMMARY_EPOCHS_MAX]; /* the log's newest leader epochs, in rising order */
+    /* The newest leader epochs in the log of followed_epoch's leader, in rising order, as this replica has
+     * stored them. */
+    struct summary_epoch stored[SUMMARY_EPOCHS_MAX];
     struct summary_range {
         int64_t first, end;
-    } damage[SUMMARY_DAMAGE_MAX]; /* the first ranges that reach the high watermark */
+        /* The first damaged ranges of offsets that reach the high watermark or lie above it. */
+    } damage[SUMMARY_DAMAGE_MAX];
 };
 
 struct contender {
     int32_t id;
     enum {
-        CONTENDER_AWAY,    /* its broker is down, or its disk hangs */
-        CONTENDER_LOADING, /* it will report: its broker runs, or has been gone for less than the timeout */
-        CONTENDER_OFFLINE, /* its directory has failed or is gone */
+        CONTENDER_AWAY, /* the replica's broker is down, or its disk hangs */
+        /* A report is still expected: the replica's broker runs, or has been gone for less than
+         * leader.election.timeout.ms. */
+        CONTENDER_LOADING,
+        CONTENDER_OFFLINE, /* the replica's log directory has failed or is gone */
         CONTENDER_REPORTED
     } state;
     bool is_witness;
-    bool is_eligible; /* it is in the ELR, so no loss of records is known */
+    bool is_eligible; /* the replica is in the ELR, so it isn't known to have lost records */
     enum replica_health health;
     const struct log_summary *log; /* NULL unless CONTENDER_REPORTED */
     /* ---- election.c's own ---- */
-    int64_t reach;        /* the log's end by rule 3 */
-    int32_t stored_epoch; /* that counts for it at the fork that is being decided */
-    bool has_lost;        /* at a fork */
+    int64_t reach;        /* the log's end offset, without the damaged offsets that rule 3 doesn't count */
+    int32_t stored_epoch; /* the stored epoch that counts for this log at the fork that is being decided */
+    bool has_lost;        /* this log differs from another log, and has lost against that log (rule 4) */
 };
 
 struct log_election {
-    struct contender *v; /* the registered replicas. Of equals, the first leads */
+    /* The replicas whose brokers are registered. Of equally good replicas, the first is elected. */
+    struct contender *v;
     int n;
     bool timed_out; /* no further replica has reported for leader.election.timeout.ms */
-    /* LOADING_TIMEOUTS timeouts have passed, so two witnesses no longer wait for a log to load. */
+    /* True after LOADING_TIMEOUTS times leader.election.timeout.ms. If two replicas with all committed
+     * records have reported, the election then stops waiting for a broker that is still loading its log. */
     bool is_overdue;
     enum {
         UNCLEAN_FORBIDDEN,
-        UNCLEAN_ALLOWED, /* by the topic: after the timeout */
-        UNCLEAN_REQUESTED /* by an operator: at once, and after the timeout also without a replica that is loading */
+        UNCLEAN_ALLOWED, /* the topic allows an unclean election, which happens after the timeout */
+        /* An operator has asked for an unclean election. It happens at once, unless a replica is still
+         * loading its log; then it happens after the timeout. */
+        UNCLEAN_REQUESTED
     } unclean;
 };
 
@@ -91,10 +126,12 @@ struct election_result {
     enum election_outcome {
         ELECTION_WAITS,
         ELECTION_CLEAN,
-        ELECTION_TIMED_OUT, /* clean, but without a witness that is away */
+        /* A clean election after the timeout, without the log of an absent replica that has all committed
+         * records. */
+        ELECTION_TIMED_OUT,
         ELECTION_UNCLEAN
     } outcome;
-    int32_t leader; /* -1 if it waits */
+    int32_t leader; /* -1 if the outcome is ELECTION_WAITS */
 };
 
 struct election_result election_decide(struct log_election *e);

@@ -1,4 +1,6 @@
-/* What the files of this folder provide for each kind of metadata, and the helpers that they share. Private to metadata/. */
+/* An image has one map for each *kind* of metadata, such as topics, brokers or ACLs. This header declares
+ * what the files of this folder provide for each kind, and the helpers that those files share. Private to
+ * metadata/. */
 #pragma once
 #include "metadata/image.h"
 #include "proto/bigend.h"
@@ -6,15 +8,18 @@
 
 struct image_kind {
     struct pmap_kind map;
-    /* The value as the record that creates it, which borrows from the value. NULL for an index. */
+    /* Returns the metadata record that would create this value. The record points into the value. This
+     * callback is NULL for a map that is only an index of another map. */
     struct meta_record (*record)(const struct pval *v);
 };
 #define KIND(name, map) extern const struct image_kind name##_kind;
 #include "metadata/kinds/kinds.def"
-extern const struct image_kind *const IMAGE_KINDS[IMAGE_MAPS]; /* of image.maps[] */
+/* IMAGE_KINDS[m] describes the values in image.maps[m]. */
+extern const struct image_kind *const IMAGE_KINDS[IMAGE_MAPS];
 
-/* Each record has two functions. refuse_…() returns why the record doesn't fit the image, or NULL. It checks all that
- * replay_…() asserts and all that image.h promises. replay_…() applies the record to a draft. */
+/* Each type of record has two functions. refuse_…() returns a text that says why the record doesn't fit the
+ * image, or NULL if it fits. It checks everything that replay_…() asserts, and everything that image.h
+ * promises. replay_…() applies the record to a draft of an image. */
 #define RECORD(NAME, name, message, number)                                                                  \
     const char *refuse_##name(const struct image *i, const struct meta_record *r, struct arena *a);          \
     void replay_##name(struct image *i, struct free_list *fl, const struct meta_record *r);
@@ -23,8 +28,9 @@ extern const struct image_kind *const IMAGE_KINDS[IMAGE_MAPS]; /* of image.maps[
 
 /* ---- values and keys ---- */
 
-/* Each value is one block of memory: the struct, then what it points to. If the size isn't obvious, a packer runs
- * twice over the same calls: first with to == NULL to measure, then to copy. */
+/* Lays out a value of the image in one block of memory: first the struct, then the data that the struct
+ * points to. If the block's size isn't obvious, the same pack() calls run twice: first with `to` == NULL to
+ * measure the size, and then to copy. */
 struct packer {
     uint8_t *to;
     size_t len;
@@ -52,17 +58,21 @@ static inline struct slice image_int_key(uint8_t to[4], int32_t n)
     return slice_of(to, 4);
 }
 
-/* Replay calls these for each value with an owner that enters or leaves the image. */
+/* These two update the total of the metadata that a user owns. Replay calls them whenever a value with an
+ * owner enters or leaves the image. */
 void owner_add(struct image *i, struct free_list *fl, struct slice user, struct metadata_amount amount);
 void owner_subtract(struct image *i, struct free_list *fl, struct slice user, struct metadata_amount amount);
 void image_remove_config(struct image *i, struct free_list *fl, const struct image_config *c);
-void image_remove_tier(struct image *i, struct free_list *fl, struct uuid topic, int32_t index); /* if any */
+/* Removes the partition's tiered-storage state from the image, if the partition has any. */
+void image_remove_tier(struct image *i, struct free_list *fl, struct uuid topic, int32_t index);
 
-/* The ACL has one reference for each of its three maps. */
+/* Allocates the image's value for an ACL. The value has three references: one for each of the image's three
+ * maps of ACLs. */
 struct image_acl *image_acl_make(struct free_list *fl, const struct AccessControlEntryRecord *r);
 
 enum { NAME_KEY_MAX = 2 * 256 };
-/* Returns true if the topic name has '.' or '_'. *key is then the key prefix that it shares with all colliding names in
+/* Returns true if the topic name contains '.' or '_', and so could collide with another name, as "a.b" does
+ * with "a_b". *key is then the prefix that the keys of all those colliding names have in the image's map
  * `collisions`. */
 bool image_collision_prefix(struct slice name, uint8_t to[NAME_KEY_MAX], struct slice *key);
 

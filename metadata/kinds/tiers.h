@@ -1,8 +1,12 @@
-/* What each partition has in tiered storage. The metadata only names a catalog in the bucket, so its size doesn't depend on the data's.
+/* A partition's *tier* is what the metadata knows about that partition's records in tiered storage. The
+ * records are in the bucket (S3), where an object called the *catalog* lists them. The metadata only refers
+ * to the catalog, so the size of the metadata doesn't depend on the amount of tiered data.
  *
- * Always: 1. the partition exists; its tier is removed with its topic
- *         2. 0 <= start <= end, and no size is negative
- *         3. there is a catalog exactly if start < end. Whether it can be decoded isn't checked here */
+ * Always:
+ * 1. A tier's partition exists. The tier is removed with its topic.
+ * 2. 0 <= start <= end, and no size is negative.
+ * 3. A tier has a catalog exactly if start < end. This module doesn't check whether the catalog can be
+ *    decoded. */
 #pragma once
 #include "metadata/image.h"
 #include "proto/records/TierRecord.h"
@@ -18,23 +22,34 @@ struct image_tier {
     uint8_t key[PARTITION_KEY_BYTES];
     struct uuid topic;
     int32_t index;
-    int32_t last_epoch; /* of the last batch; -1: there is no catalog */
-    /* `start` is where the log began when this tier did. If the metadata has gone back, the bucket may have the records before it. */
+    int32_t last_epoch; /* the leader epoch of the last tiered batch; -1 if no records are tiered */
+    /* True while `start` is still the offset at which the partition's log began when this struct was first
+     * created. If the metadata has been rolled back to an earlier state, the bucket may still have records
+     * before that offset. */
     bool is_first_start;
-    /* The partition's start, for all replicas. It may be inside a batch, and above the catalog's start. */
+    /* The partition's log start offset, for all replicas. It may lie inside a batch, and above the first
+     * offset that the catalog in the bucket lists. */
     int64_t start;
-    int64_t end;          /* the bucket has the records below it */
-    int64_t bytes;        /* of the catalog's batches */
-    struct slice catalog; /* an encoded object_ref (bucket/format/object.h); empty: none */
-    /* These tell when retention is due, without a request to the bucket. All are unknown if oldest_end is 0. */
+    int64_t end;   /* the bucket has the partition's records below this offset */
+    int64_t bytes; /* the total size of the batches that the catalog lists */
+    /* The reference to the catalog, which is the object that lists the tiered records: an encoded object_ref
+     * (bucket/format/object.h). Empty if no records are tiered. */
+    struct slice catalog;
+    /* This field and the next three show when retention is due, without a request to the bucket. If
+     * oldest_end is 0, all four are unknown. */
     int64_t max_timestamp;
-    int64_t oldest_end, oldest_bytes, oldest_timestamp; /* of the catalog's first run */
+    /* The end offset, size and timestamp of the oldest run (range of batches) that the catalog lists. */
+    int64_t oldest_end, oldest_bytes, oldest_timestamp;
 };
 
-const struct image_tier *image_tier(const struct image *i, struct uuid topic, int32_t index); /* or NULL */
-IMAGE_WALK(tier, tiers)                                    /* by topic id and index */
-struct TierRecord tier_record(const struct image_tier *t); /* lent by the image */
+/* Returns what the partition has in tiered storage, or NULL if the metadata has nothing about that. */
+const struct image_tier *image_tier(const struct image *i, struct uuid topic, int32_t index);
+IMAGE_WALK(tier, tiers) /* in the order of topic id and partition number */
+/* Returns the record that would create `t`. The record points into the image. */
+struct TierRecord tier_record(const struct image_tier *t);
 
-/* True if the topic has remote.storage.enable. Below WEIR_VERSION_TIERS, that is Kafka's tiered storage, which weir can't read. */
+/* Returns true if the topic has remote.storage.enable=true. While weir.version is below WEIR_VERSION_TIERS,
+ * that setting means Kafka's tiered storage, which weir can't read. */
 bool topic_asks_for_tiering(const struct image *i, struct slice topic);
-bool topic_is_tiered(const struct image *i, struct slice topic); /* by weir */
+/* Returns true if the topic uses weir's own tiered storage, and not Kafka's. */
+bool topic_is_tiered(const struct image *i, struct slice topic);

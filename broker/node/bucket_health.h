@@ -1,49 +1,62 @@
-/* What tiered storage and the backup tell the monitor. Any loop may use it. */
+/* The counters and the current problems of tiered storage and of the backup, which both keep their data in
+ * the bucket. The monitor shows these figures on the status page and as metrics. Any loop may use the
+ * functions. */
 #pragma once
 #include "base/io.h"
 
 enum bucket_task {
-    BUCKET_UPLOADS, /* of tiered storage */
-    BUCKET_READS,   /* a needed object is missing or damaged */
-    BUCKET_POINTS,  /* why the last attempt has given no complete restore point */
-    BUCKET_SWEEP,   /* why the last sweep has failed */
-    BUCKET_HOLD,    /* why nothing is removed until the operator says so */
+    BUCKET_UPLOADS, /* uploads to tiered storage fail */
+    BUCKET_READS,   /* an object that a read needs is missing or damaged */
+    BUCKET_POINTS,  /* the backup's last attempt has written no complete restore point */
+    BUCKET_SWEEP,   /* the last search for unused objects has failed */
+    BUCKET_HOLD,    /* no object is removed from the bucket until the operator allows it */
     BUCKET_TASKS
 };
 enum { BUCKET_PROBLEM_MAX = 600 };
 
 struct bucket_problem {
-    int64_t since_ms; /* wall clock; 0: there is none */
+    int64_t since_ms; /* when the problem began, by the wall clock; 0 if there is no problem */
     char text[BUCKET_PROBLEM_MAX];
 };
 
-/* The newest restore point that is known to be complete. Its age is the one figure that says whether the backup works. */
+/* The backup's newest restore point that is known to be complete. The age of that point is the one figure
+ * that says whether the backup works. */
 struct complete_point {
     enum point_state {
-        POINT_UNKNOWN, /* there is none, or this broker hasn't heard of it yet */
+        POINT_UNKNOWN, /* there is no complete point, or this broker hasn't heard of it yet */
         POINT_KNOWN,
-        POINT_BROKEN /* it has lost objects, so no point is known to be complete */
+        POINT_BROKEN /* the point has lost objects, so no point is known to be complete */
     } state;
-    int64_t ms; /* by this broker's wall clock. POINT_UNKNOWN: since when this broker waits for a point */
-    uint32_t number; /* only on the broker that writes the points; 0: unknown */
+    /* The time of the restore point, by this broker's wall clock. With POINT_UNKNOWN, the time since which
+     * this broker has waited for a point. */
+    int64_t ms;
+    uint32_t number; /* the point's number, which only the broker that writes the points knows; otherwise 0 */
 };
 
 struct bucket_health {
-    _Atomic int64_t upload_lag_bytes; /* closed segments that this broker leads and hasn't tiered */
+    /* Bytes of closed segments that aren't uploaded yet, in the partitions that this broker leads. */
+    _Atomic int64_t upload_lag_bytes;
     _Atomic int64_t cache_bytes;
-    _Atomic int64_t seconds_until_full; /* of the log directory that fills first; 0: none is filling */
+    /* The time until the first log directory is full; 0 if no directory is filling. */
+    _Atomic int64_t seconds_until_full;
     atomic_bool writes_points;
     _Atomic int64_t points_written, partial_points_written, points_given_up;
     _Atomic int64_t uploaded_bytes,
-        renewed_bytes;           /* by all leaders, for this broker's points; the first includes the second */
-    struct complete_point point; /* under io_lock() */
-    struct bucket_problem problems[BUCKET_TASKS]; /* under io_lock() */
+        /* The bytes that all leaders have uploaded for the restore points that this broker writes.
+         * `renewed_bytes` is the part of `uploaded_bytes` that was uploaded a second time, to free space in
+         * the bucket. */
+        renewed_bytes;
+    struct complete_point point;                  /* protected by io_lock() */
+    struct bucket_problem problems[BUCKET_TASKS]; /* protected by io_lock() */
 };
 
 struct node;
-/* Logs when a problem begins and ends. A NULL text ends it. A node without a bucket ignores the call. */
+/* Sets the text of the task's current problem, or ends the problem if `text` is NULL. Logs when a problem
+ * begins and when it ends. Does nothing on a node without a bucket. */
 void bucket_problem_set(struct node *node, enum bucket_task task, const char *text);
 struct bucket_problem bucket_problem_get(const struct node *node, enum bucket_task task);
-/* With POINT_UNKNOWN and no time, the earlier time stays. So a change of the broker that writes the points hides no old age. */
+/* Stores the newest complete restore point. If `point` is POINT_UNKNOWN and its time is 0, the time that was
+ * stored before stays. So when another broker takes over the backup, an old restore point doesn't suddenly
+ * look young. */
 void complete_point_set(struct node *node, struct complete_point point);
 struct complete_point complete_point_get(const struct node *node);

@@ -1,9 +1,13 @@
-/* The brokers that were fenced in the last few seconds. Metadata responses for producers and consumers still list them.
+/* Remembers the brokers that were fenced in the last few seconds, so that Metadata responses for producers
+ * and consumers still list them.
  *
- * If one response names a partition's new leader and no longer lists the old one, librdkafka removes the old broker. That often undoes
- * its change of the leader, and it then waits up to two seconds for a timer. So the broker disappears only when clients have had time to
- * move to the new leaders.
- * Loop: each loop with connections has its own, and fills it from the images that it adopts. */
+ * The reason is librdkafka. If one response names a partition's new leader and no longer lists the old
+ * leader, librdkafka removes the old broker. That removal often undoes librdkafka's switch to the new leader,
+ * and the client then waits up to two seconds for a timer. So a fenced broker disappears from the responses
+ * only when clients have had time to move to the new leaders.
+ *
+ * Loop: each loop with connections has its own list, and fills the list from the metadata images that it
+ *       receives. */
 #pragma once
 #include "base/containers/vector.h"
 

@@ -1,6 +1,10 @@
-/* A health problem of this broker, such as a full disk, as it is reported to the controller. It begins with its first symptom, and ends when there
- * has been none for a while. That time doubles whenever the problem returns soon, so that partitions don't move back and forth.
- * A pure core. A zeroed struct is absent. Times are milliseconds of one monotonic clock. */
+/* Decides how long this broker reports a health problem, such as a full disk, to the controller. A problem
+ * begins with its first symptom, and ends when there has been no symptom for the hold time. The hold time is
+ * 5 s at first. It doubles whenever the problem returns soon, so that partitions don't move back and forth
+ * between brokers.
+ *
+ * The function is pure. In a zeroed struct, the problem is absent. Times are milliseconds of one monotonic
+ * clock. */
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>
@@ -8,14 +12,18 @@
 enum {
     PROBLEM_HOLD_FIRST_MS = 5000,
     PROBLEM_HOLD_MAX_MS = 80000,
-    PROBLEM_RELAPSE_MS = 60000, /* a health problem that returns within this time is held longer */
+    /* If a problem returns within this time after its end, its hold time doubles. */
+    PROBLEM_RELAPSE_MS = 60000,
 };
 
 struct health_problem {
     bool present;
-    int64_t hold_ms;  /* how long it stays without a symptom; 0: it has never been present */
-    int64_t since_ms; /* while present: the last symptom. Else: its end */
+    /* How long the problem stays present without a symptom; 0 if it has never been present. */
+    int64_t hold_ms;
+    /* While the problem is present, the time of its last symptom; otherwise the time at which it ended. */
+    int64_t since_ms;
 };
 
-/* Takes the result of a check. Returns true if `present` has changed. */
+/* Updates the problem with the result of one check: `symptom` is true if the check has seen the problem.
+ * Returns true if the field `present` has changed. */
 bool health_problem_observe(struct health_problem *a, bool symptom, int64_t now_ms);

@@ -1,30 +1,38 @@
-/* A node: everything that one weir process owns, and how its loops find each other.
+/* A node is one running weir server: a broker, a controller, or both. This header has the structs through
+ * which the node's event loops find each other and their state. A DISK loop may block on the disk; a NET loop
+ * or a SERVING loop must not. The loops are:
  *
- *   control   DISK loop: controller, quorum, images, dynamic settings      (controller/)
- *   net[0]    NET loop of the cluster: Raft, liveness, heartbeats; no client (voters/, liveness/, peer/)
- *   net[1]    NET loop of the acceptor; serves clients of the controller listener, and forwards
- *             requests of clients to the active controller
- *   net[2…]   SERVING loops, also in serving[]: each has a share of the connections (request/, api/) and a
- *             share of the partitions (replica/, storage/, coordinator/)
- *   quorum    DISK loop: writes and reads the metadata log                 (quorum/storage.h)
- *   monitor   NET loop: the status page and /metrics                       (monitor/)
- *   pool      DISK loops, started on demand: everything that may block or takes long (base/pool.h). Its queues:
- *               of each log directory   syncs, reads, opening logs, background work     (storage/jobs.h)
- *               of each loop            lookups, TLS handshakes, logins                 (net/host_lookup.h, request/internal.h)
- *               of the node             long work on records                            (base/compression/unpacker.h)
- *                                       writing the epoch journal                       (storage/epoch_writer.h)
- *                                       reloading certificates and limits               (server/reload.c)
- *                                       the monitor's look at the process and the disks (monitor/system.h)
+ *     control   DISK loop: the controller, the Raft quorum, images, dynamic settings (control/controller/)
+ *     net[0]    NET loop of the cluster: Raft messages, liveness, heartbeats. It serves no client
+ *               (control/voters/, control/liveness/, peer/)
+ *     net[1]    NET loop that accepts connections. It also serves clients of the controller listener,
+ *               and forwards the requests of clients to the active controller
+ *     net[2…]   SERVING loops, also in serving[]. Each has a share of the connections (request/, api/)
+ *               and a share of the partitions (data/, services/coordinator/)
+ *     quorum    DISK loop: writes and reads the metadata log (quorum/storage.h)
+ *     monitor   NET loop: the status page and /metrics (monitor/)
+ *     pool      the thread pool: DISK loops, started on demand, for all work that may block or takes
+ *               long (base/pool.h)
  *
- * A request begins and ends on its connection's loop. It stays on that thread unless another loop owns one of its partitions.
+ * The pool has these job queues:
+ * - for each log directory: syncs, reads, opening logs, background work (data/storage/jobs.h);
+ * - for each loop: name lookups, TLS handshakes, logins (net/host_lookup.h, request/internal.h);
+ * - for the node: long work on records (base/compression/unpacker.h), writing the epoch journal
+ *   (data/storage/epoch_writer.h), reloading certificates and limits (server/reload.c), and the monitor's
+ *   look at the process and the disks (monitor/system.h).
  *
- * Loop:   each loop's struct is used by that loop only, except for fields that never change after the start
- *         (io, heap, loops, ids).
- * Images: the control loop publishes each committed image to every loop (image_slot). A loop adopts it when
- *         the message arrives, calls its listeners with the old and the new one, and posts the old one back.
- *         `image` and `config` of a loop are what it has adopted, valid until the next adoption. A handler
- *         that waited for a message must read them again.
- * Start:  server/start.c and server/stop.c have the order of the start and of the stop. parts.def lists what they carry along. */
+ * A request begins and ends on its connection's loop. The request stays on that thread unless another loop
+ * owns one of its partitions.
+ *
+ * Loop:   only a loop itself uses its struct, except for the fields that never change after the start (io,
+ *         heap, loops, ids).
+ * Images: an image is the cluster's whole metadata at one moment. The control loop publishes each committed
+ *         image to every loop (struct image_slot). When that message arrives, the loop "adopts" the image: it
+ *         switches to the new image, calls its listeners with the old and the new image, and posts the old
+ *         image back. A loop's fields `image` and `config` are what the loop has adopted, and are valid until
+ *         the next adoption. So a handler that has waited for a message must read these fields again.
+ * Start:  server/start.c and server/stop.c have the order of the start and of the stop. parts.def lists the
+ *         components that they create and stop. */
 #pragma once
 #include "base/containers/map.h"
 #include "base/io.h"
@@ -50,34 +58,40 @@ struct quotas;
 struct node;
 struct serving_loop;
 
-/* partition_id.h says which of them owns a partition. */
+/* All serving loops of a broker. partition_loop() in partition_id.h says which loop owns a partition. */
 struct serving_loops {
     int n;
     struct serving_loop *v[];
 };
 
-/* The newest image published to one loop. The publisher swaps it in, and takes back the previous one if the loop hasn't adopted it yet.
- * So at most one is pending. */
+/* A metadata image with the settings that result from it, as published to one loop. The publisher puts the
+ * newest image into the loop's slot, and takes the previous image back if the loop hasn't adopted that yet.
+ * So at most one image waits for each loop. */
 struct published {
     const struct image *image;
-    const struct config *config; /* this broker's settings under that image */
-    /* Counts the snapshots that may have come from a backup. If it has risen, a topic that the image lacks may just be newer than the
-     * backup, and not deleted. */
+    const struct config *config; /* this broker's settings, including the dynamic settings in `image` */
+    /* Counts the metadata snapshots that this node has received and that may have come from a backup. If the
+     * count has risen, a topic that the new image lacks may just be newer than the backup, and not
+     * deleted. */
     uint32_t possible_restores;
 };
 
 struct image_slot {
     struct loop *loop;
-    bool serves_requests; /* responses to changes wait until it has adopted them */
+    /* If true, the response to a change of the metadata waits until this loop has the image with that
+     * change. */
+    bool serves_requests;
     _Atomic(struct published *) newest;
-    struct msg adopt; /* posted to the loop when the slot was empty */
+    struct msg adopt; /* posted to the loop when an image is put into the empty slot */
     void (*adopted)(struct image_slot *s, const struct published *old, const struct published *now);
-    struct published *now; /* what the loop has adopted */
-    /* With serves_requests: the offset of the adopted image; -1: none. Used by the control loop. */
+    struct published *now; /* the image that the loop uses now */
+    /* The metadata offset of the image that the loop uses, or -1 before the first image. Kept only if
+     * `serves_requests` is set, and used by the control loop. */
     int64_t adopted_offset;
 };
 
-/* Keeps the adopted image and settings for work that continues in later callbacks. Used by the slot's loop. */
+/* Returns the loop's current image and settings, and keeps them valid until slot_release(), for work that
+ * continues in later callbacks. Call both functions on the slot's loop. */
 struct published *slot_hold(struct image_slot *s);
 void slot_release(struct image_slot *s, struct published *p);
 
@@ -86,59 +100,66 @@ struct api_range {
     int16_t key, min, max;
 };
 
-/* The versions of forwarded APIs that the active controller supports (peer/leader_apis.h). */
+/* The versions that the active controller supports of the APIs that brokers forward to it
+ * (peer/leader_apis.h). */
 struct api_ranges {
-    bool known; /* false: only this node's own versions count */
+    bool known; /* if false, only this node's own versions limit the APIs */
     int n;
     struct api_range v[FORWARDED_APIS_MAX];
 };
 
 enum { CLUSTER_LOOP, ACCEPTOR_LOOP, FIRST_SERVING_LOOP }; /* indexes of node.net */
 
-/* What a loop has for its connections. */
+/* The state of one event loop that has network connections. */
 struct net_loop {
     struct node *node;
     struct loop *loop;
     int index;
     char name[16];
-    struct serving_loop *serving; /* NULL: the cluster's or the acceptor's loop */
+    /* The same loop's state for partitions; NULL on the cluster's loop and on the acceptor's loop. */
+    struct serving_loop *serving;
     struct image_slot slot;
     const struct image *image;
     const struct config *config;
-    struct api_ranges controller;   /* what the active controller supports: peer/leader_apis.h */
-    struct pool_queue dialing;      /* for the connections that it opens (net/host_lookup.h) */
-    struct list broker_connections; /* connections of brokers: controller/controller_tasks.c */
+    /* The API versions that the active controller supports (peer/leader_apis.h). */
+    struct api_ranges controller;
+    /* The pool's queue for the name lookups of connections that this loop opens (net/host_lookup.h). */
+    struct pool_queue dialing;
+    /* The connections that brokers have opened to this loop (control/controller/controller_tasks.c). */
+    struct list broker_connections;
     struct fenced_brokers fenced;
     uint64_t access_version; /* grows when topics, partitions or ACLs change */
 #define NET_PART(field, type, ...) struct type *field;
 #include "broker/node/parts.def"
 };
 
-/* What a serving loop has for its partitions. */
+/* The state of one serving loop: an event loop that owns some of the broker's partitions. */
 struct serving_loop {
     struct node *node;
     struct loop *loop;
     int index;
-    struct net_loop *net; /* of the same loop */
+    struct net_loop *net; /* the same loop's state for connections */
     const struct image *image;
     const struct config *config;
-    /* replica/scatter.c: shards that wait for the pool or take several steps, and shards queued behind them. */
+    /* The shares of requests (data/replica/scatter.c) that wait for the thread pool or take several steps on
+     * this loop, and the shares that are queued behind them. */
     struct list long_shards;
-    struct list broker_channels; /* peer/channel.c */
-    struct store *store;         /* storage/store.h */
+    struct list broker_channels; /* this loop's channels to other brokers (peer/channel.c) */
+    struct store *store;         /* this loop's logs (data/storage/store.h) */
 #define SERVING_PART(field, type, ...) struct type *field;
 #include "broker/node/parts.def"
 };
 
-/* Where the control plane receives one kind of report (reports.h). */
+/* The address to which the data plane sends one kind of report (reports.h): the loop, the function and the
+ * object that receive the report in the control plane. */
 struct report_inbox {
     struct loop *loop;
     msg_fn receive;
     void *receiver;
 };
 
-/* A node's identity and pointers to its parts. Only server/ sets these fields, while the node starts. Each part is changed only through
- * the header named beside it. */
+/* A node's identity, and pointers to its components. Only server/ sets these fields, while the node starts.
+ * Each component is changed only through the header that its comment names. */
 struct node {
     struct io *io;
     struct heap *heap;
@@ -148,40 +169,56 @@ struct node {
     char cluster_id[64];
 
     /* the loops */
-    struct net_loop **net; /* the array moves once, before the first image is published */
+    struct net_loop **net; /* the array is reallocated once, before the first image is published */
     int n_net;
-    struct serving_loops *serving; /* NULL: not a broker, or the metadata isn't loaded yet */
+    struct serving_loops *serving; /* NULL if the node is no broker, or if the metadata isn't loaded yet */
     struct pool *pool;
-    struct unpacker *unpacker; /* base/compression/unpacker.h; NULL if `serving` is */
-    struct bucket *bucket;     /* bucket/store/bucket.h; NULL: not a broker, or bucket.url isn't set */
-    struct bucket_health *bucket_health; /* node/bucket_health.h; NULL if `bucket` is */
+    /* Decompresses records in the pool (base/compression/unpacker.h); NULL if `serving` is NULL. */
+    struct unpacker *unpacker;
+    /* bucket/store/bucket.h; NULL if the node is no broker, or if bucket.url isn't set. */
+    struct bucket *bucket;
+    struct bucket_health *bucket_health; /* node/bucket_health.h; NULL if `bucket` is NULL */
 
     /* shared by the control plane and the data plane */
-    struct net_shared *net_shared;          /* request/net.h: listeners, limits and the table of APIs */
-    const struct authorizer *authorizer;    /* security/authorize.h; NULL: everything is allowed */
-    struct accounts *accounts;              /* base/fairness/account.h */
-    struct quotas *quotas;                  /* security/quotas.h */
-    struct client_security *to_brokers;     /* peer/dial.h; NULL: plain text */
-    struct client_security *to_controllers; /* peer/dial.h; NULL: plain text */
-    struct leader_apis *leader_apis;        /* peer/leader_apis.h */
-    struct lost_brokers *lost_brokers;      /* node/lost_brokers.h */
-    struct seen_addresses *seen_addresses;  /* net/seen_addresses.h */
-    struct state_memory state_memory;       /* node/state_memory.h */
-    struct log_reports *log_reports;        /* the control loop's */
+    struct net_shared *net_shared;       /* request/net.h: listeners, limits and the table of APIs */
+    const struct authorizer *authorizer; /* security/authorize.h; NULL if everything is allowed */
+    struct accounts *accounts;           /* the memory that each user holds (base/fairness/account.h) */
+    struct quotas *quotas;               /* security/quotas.h */
+    /* Certificates and login for connections to brokers (peer/dial.h); NULL for plain text. */
+    struct client_security *to_brokers;
+    /* Certificates and login for connections to controllers (peer/dial.h); NULL for plain text. */
+    struct client_security *to_controllers;
+    struct leader_apis *leader_apis;                           /* peer/leader_apis.h */
+    struct lost_brokers *lost_brokers;                         /* node/lost_brokers.h */
+    struct seen_addresses *seen_addresses;                     /* net/seen_addresses.h */
+    struct state_memory state_memory;                          /* node/state_memory.h */
+    struct log_reports *log_reports;                           /* only the control loop uses this field */
     struct report_inbox isr_inbox, directory_inbox, log_inbox; /* node/reports.h */
     struct report_inbox health_inbox, tier_inbox;              /* node/reports.h */
 
     struct control *control;       /* the control plane: controller/control.h */
     struct health_reports *health; /* this broker's health problems: registration/health_reports.h */
-    struct throttles *throttles; /* replication throttles, shared by the serving loops: storage/throttle.h */
-    struct monitor *monitor; /* monitor/monitor.h; NULL: it is no broker, and metrics.listener isn't set */
-    struct registry_port *registry_port; /* registry/registry_port.h; NULL: it serves no schema registry */
+    /* The replication throttles, which the serving loops share (data/storage/throttle.h). */
+    struct throttles *throttles;
+    /* monitor/monitor.h; NULL if the node is no broker and metrics.listener isn't set. */
+    struct monitor *monitor;
+    /* services/registry/registry_port.h; NULL if the node serves no schema registry. */
+    struct registry_port *registry_port;
 #define NODE_PART(field, type, ...) struct type *field;
 #include "broker/node/parts.def"
-    _Atomic int64_t set_aside_bytes, set_aside_committed_bytes; /* storage/set_aside_files.h */
-    _Atomic int32_t unknown_partitions, stray_partitions;       /* storage/set_aside_files.h */
-    atomic_bool copies_for_backup;                              /* services/backup/copy.c */
-    atomic_uint reserve_releases; /* log/dir/reserve.h; directories may share a disk */
-    /* storage/cleaner.c: in how many partitions that this broker leads a purge waits, and one of the followers that are waited for. */
+    /* The bytes of truncated records that replicas have saved in separate files, and how many of these were
+     * committed (data/storage/set_aside_files.h). */
+    _Atomic int64_t set_aside_bytes, set_aside_committed_bytes;
+    /* The numbers of partition directories that the metadata doesn't know, and of -stray directories
+     * (data/storage/set_aside_files.h). */
+    _Atomic int32_t unknown_partitions, stray_partitions;
+    /* True while this broker uploads records for the backup (services/backup/copy.c). */
+    atomic_bool copies_for_backup;
+    /* How often a directory has released its reserved disk space (log/dir/reserve.h). The count is for the
+     * whole node, because directories may share a disk. */
+    atomic_uint reserve_releases;
+    /* Of the partitions that this broker leads: in how many does compaction keep expired tombstones because
+     * the backup hasn't copied them, and in how many because a follower hasn't. `awaited_follower` is one
+     * such follower. Set by data/storage/cleaner.c. */
     _Atomic int32_t purges_awaiting_backup, purges_awaiting_followers, awaited_follower;
 };

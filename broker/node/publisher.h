@@ -1,31 +1,38 @@
-/* Publishes images and settings from the control loop to the other loops (node.h, Images).
- * Loop:   the control loop. Only a slot's `adopted` runs on the slot's loop.
- * Memory: one `struct published` for each loop and image. A loop posts it back after it has adopted a newer one.
- *         Only the control loop counts references to images and settings. */
+/* Publishes each new metadata image, with the settings that result from it, from the control loop to the
+ * other loops. Each loop has a slot through which it receives images, and "adopts" an image when it switches
+ * to that image (see "Images" in node.h).
+ * Loop:   the control loop. Only a slot's callback `adopted` runs on the slot's loop.
+ * Memory: one `struct published` for each loop and image. A loop posts that struct back after it has adopted
+ *         a newer image. Only the control loop counts references to images and settings. */
 #pragma once
 #include "broker/node/node.h"
 
 struct publisher;
 struct publisher *publisher_new(struct node *node, struct loop *control, struct free_list *free_list,
                                 const struct config *base);
-/* Registers a loop's slot. It gets the newest image at once if there is one. */
+/* Registers the slot through which `loop` receives images. If an image has been published already, the loop
+ * gets the newest image at once. */
 void publisher_add_slot(struct publisher *p, struct image_slot *slot, struct loop *loop, bool serves_requests,
                         void (*adopted)(struct image_slot *, const struct published *,
                                         const struct published *));
-/* Wakes the loops that serve requests at once instead of within WAKE_MS (publisher.c), because a response waits for them. */
+/* Wakes the loops that serve requests at once, because a response waits until they have the newest image.
+ * Otherwise they are woken within WAKE_MS (publisher.c). */
 void publisher_wake_now(struct publisher *p);
-/* The lowest offset that any of them has adopted. */
+/* Returns the lowest metadata offset among the current images of the loops that serve requests. */
 int64_t publisher_adopted_offset(const struct publisher *p);
-/* `on_adopted` runs whenever one of them has adopted an image. */
+/* Sets a callback that runs whenever a loop that serves requests has switched to a new image. */
 void publisher_on_adopted(struct publisher *p, void (*on_adopted)(void *arg), void *arg);
-/* Computes the settings under the loaded image, before anything is published. */
+/* Computes the settings that result from the image that was loaded at the start. Call it before anything is
+ * published. */
 void publisher_load_config(struct publisher *p, const struct image *image);
-/* Call it before you publish a snapshot that has come from the leader. */
+/* Call it before you publish a metadata snapshot that has come from the quorum's leader. Notes whether the
+ * snapshot may come from a restored backup (published.possible_restores). */
 void publisher_note_snapshot(struct publisher *p, const struct image *snapshot);
-/* Does nothing if the image is the last one. */
+/* Sends the image to all loops. Does nothing if this image was also the last to be published. */
 void publisher_publish(struct publisher *p, struct image *image);
-const struct config *publisher_config(const struct publisher *p); /* in force on the control loop */
-/* Publishes nothing more; the loops may stop. */
+/* Returns the settings that are in force on the control loop. */
+const struct config *publisher_config(const struct publisher *p);
+/* After this call nothing more is published, so the loops may stop. */
 void publisher_stop(struct publisher *p);
-/* All loops with slots must have stopped. */
+/* Call it only after all loops that have a slot have stopped. */
 void publisher_drop(struct publisher *p);

@@ -1,5 +1,8 @@
-/* What the data plane reports to the control plane. A report is a message to an inbox of the node, so neither plane includes the
- * other. registration/ receives the reports and takes them to the controller; the result comes back with a later image.
+/* The messages with which the data plane (the code that serves partitions) tells the control plane what the
+ * controller must know: ISR changes, changes in tiered storage, log directories, and health problems. A
+ * report goes to an inbox in struct node, so neither plane includes the other's headers.
+ * control/registration/ receives the reports and takes them to the controller. The controller's decision
+ * comes back with a later metadata image.
  * Loop: any. The inboxes are set before the first serving loop starts. */
 #pragma once
 #include "base/containers/list.h"
@@ -10,7 +13,7 @@
 /* The common header of all reports. */
 struct report {
     struct msg call;
-    struct list link; /* for the receiver */
+    struct list link; /* for the receiver's own lists */
     void *receiver;   /* copied from the inbox */
 };
 
@@ -18,7 +21,7 @@ struct report {
 
 struct isr_member {
     int32_t id;
-    int64_t epoch; /* of the broker that fetched; -1: the leader's own */
+    int64_t epoch; /* the broker epoch from the follower's fetch; -1 if this member is the leader itself */
 };
 
 struct isr_change {
@@ -27,14 +30,17 @@ struct isr_change {
     struct partition_id partition;
     int32_t leader_epoch, partition_epoch;
     /* The result. */
-    bool accepted, refused; /* by the controller. Kafka's does both if the ISR is unchanged */
-    bool repeated; /* it was sent more than once, so a late copy may be accepted in spite of a refusal */
+    /* How the controller has responded. Kafka's controller sets both flags if the ISR is unchanged. */
+    bool accepted, refused;
+    /* True if the proposal was sent more than once. The controller may then accept a delayed copy although it
+     * has refused another copy. */
+    bool repeated;
     int32_t n;
     struct isr_member isr[];
 };
 
-/* Proposes the ISR change to the controller. `done` runs on the sender's loop when the controller has responded or this broker stops.
- * `change` is lent until then. */
+/* Proposes the ISR change to the controller. `done` runs on the sender's loop when the controller has
+ * responded, or when this broker stops. `change` must stay valid until then. */
 void report_isr_change(struct isr_change *change, msg_fn done);
 
 /* ---- a leader changes what partitions have in tiered storage ---- */
@@ -44,34 +50,43 @@ struct tier_changes {
     struct arena *arena;
     struct AlterTierRequest in;
     struct AlterTierResponse out;
-    enum err err; /* E_OK: `out` has a result for each change. After an error they may still be made */
+    /* With E_OK, `out` has a result for each change. After an error, the controller may still make the
+     * changes. */
+    enum err err;
 };
 
-/* `done` gets changes->report.call on `here`, when the controller has responded, after 30 s, or when this broker stops. */
+/* Sends changes->in to the controller as an AlterTier request. `done` is called with changes->report.call on
+ * the loop `here`: when the controller has responded, after 30 s, or when this broker stops. */
 void report_tier_changes(struct node *node, struct loop *here, struct tier_changes *changes, msg_fn done);
 
 /* ---- log directories ---- */
 
-/* The step that a report of report_resignation() takes next (registration/directory_reports.h). */
+/* Under Kafka's controllers, a replica needs several requests to leave the ISR by its own wish
+ * (report_resignation()). This is the step that comes next; see control/registration/directory_reports.h. */
 enum resignation_step { RESIGNATION_NONE, RESIGNATION_ELECT, RESIGNATION_RESTORE_DIR, RESIGNATION_LOSE_DIR };
 
-/* A one-way report about a log directory. The receiver frees it. */
+/* A report about a log directory, which gets no response. The receiver frees the report. */
 struct directory_report {
     struct report report;
     struct uuid dir;
-    bool failed;                   /* the directory is offline */
-    struct partition_id partition; /* unless `failed`: this broker keeps its replica in the directory */
+    bool failed; /* true if the directory has gone offline */
+    /* Unless `failed` is set: the partition whose replica this broker keeps in the directory. */
+    struct partition_id partition;
     enum resignation_step step;
 };
 
 void report_directory_chosen(struct node *node, struct partition_id partition, struct uuid dir);
-void report_directory_failed(struct node *node, struct uuid dir); /* may be repeated */
-/* Asks Kafka's controllers to take the replica in `dir` out of the ISR. weir's aren't asked: they decide that from the health problems. */
+/* May be called again for the same directory. */
+void report_directory_failed(struct node *node, struct uuid dir);
+/* Asks the controller to take this broker's replica, which lies in `dir`, out of the ISR. Only Kafka's
+ * controllers are asked. weir's controllers make that decision themselves, from the health problems that the
+ * broker reports. */
 void report_resignation(struct node *node, struct partition_id partition, struct uuid dir);
 
 /* ---- the log of a partition without a leader ---- */
 
-/* The receiver frees it. */
+/* Describes this broker's log of a partition without a leader, so that the controller can elect the replica
+ * with the best log. The receiver frees the report. */
 struct log_report {
     struct report report;
     struct partition_id partition;
@@ -79,31 +94,41 @@ struct log_report {
     struct log_summary log;
 };
 
-/* Replaces the partition's last report. NULL withdraws that. */
+/* Reports this broker's log of a partition without a leader, in place of the partition's last report. If
+ * `log` is NULL, withdraws the last report. */
 void report_log(struct node *node, struct partition_id partition, const struct log_summary *log);
 
-/* ---- health problems: each report says that one has begun, changed or ended ---- */
+/* ---- health problems: each report says that a problem has begun, changed or ended ---- */
 
 struct directory_health {
     struct uuid dir;
     const char *path; /* as in log.dirs; lives as long as the node */
     bool full, hanging;
-    bool blocked; /* a serving loop or the epoch journal stands still, and so may these partitions */
-    const char *blocked_journal_dir; /* NULL unless it is the journal; lives as long as the node */
+    /* True if a serving loop or the epoch journal stands still, which may stop this directory's partitions
+     * too. */
+    bool blocked;
+    /* The directory of the epoch journal if the journal stands still, else NULL; lives as long as the
+     * node. */
+    const char *blocked_journal_dir;
 };
 void report_directory_health(struct node *node, struct directory_health health);
 
 struct leader_health {
     int32_t id;
-    bool unreachable; /* for the sender's loop. Its reports about one leader alternate, beginning with true */
+    /* True if the reporting loop's fetches can't reach that leader. One loop's reports about one leader
+     * alternate, beginning with true. */
+    bool unreachable;
 };
 void report_leader_health(struct node *node, struct leader_health health);
 
 enum replica_damage {
-    REPLICA_WHOLE,      /* again; or this broker no longer has it */
-    REPLICA_UNVERIFIED, /* no damage is known, but its log has yet to be believed or copied */
-    REPLICA_DAMAGED,    /* it takes appends, but can't serve some of its records */
-    REPLICA_BLOCKS_FOLLOWER /* it leads, and a follower can't catch up because it needs damaged records that aren't committed */
+    REPLICA_WHOLE, /* the replica is intact again, or this broker no longer has it */
+    /* No damage is known, but no manifest proves the log complete, and it isn't checked or copied yet. */
+    REPLICA_UNVERIFIED,
+    REPLICA_DAMAGED, /* the replica takes appends, but can't serve some of its records */
+    /* The replica leads, and a follower can't catch up, because that follower needs records that are damaged
+     * and not committed. */
+    REPLICA_BLOCKS_FOLLOWER
 };
 void report_replica_damage(struct node *node, struct partition_id partition, enum replica_damage damage);
 
@@ -112,17 +137,19 @@ struct damage_report {
     enum replica_damage damage;
 };
 
-/* A replica whose log has failed in a directory that works. A null name: this broker no longer has it. */
+/* Reports a replica whose log has failed, although its directory works. A null `name` means that this broker
+ * no longer has the replica. */
 struct offline_report {
     struct partition_id partition;
-    struct slice name; /* the receiver frees it */
+    struct slice name; /* the name of the partition's directory; the receiver frees it */
 };
 void report_offline_replica(struct node *node, struct partition_id partition, struct slice name);
 
-/* The partitions of which a log directory has set aside committed records. */
+/* Lists the partitions for which a log directory holds committed records that were set aside, which means
+ * truncated from the log and saved in a separate file. */
 struct set_aside_report {
     const char *dir;  /* lives as long as the node */
-    char *partitions; /* a slash follows each name; the receiver frees it */
+    char *partitions; /* the partitions' names, each followed by a slash; the receiver frees the string */
 };
 void report_set_aside(struct node *node, const char *dir, struct slice partitions);
 
@@ -130,10 +157,11 @@ struct health_wait {
     struct msg *call;
     enum err *result;
 };
-/* Returns `call` when the controller has all that this loop has reported so far, or with E_REPLICA_NOT_AVAILABLE when this broker stops. */
+/* Completes `call` when the controller has received all health reports that this loop has made so far. If
+ * this broker stops first, *result is E_REPLICA_NOT_AVAILABLE. */
 void report_await_health(struct node *node, enum err *result, struct msg *call);
 
-/* The message of these functions. The receiver frees it. */
+/* The message that carries any of the health reports above. The receiver frees the message. */
 struct health_report {
     struct report report;
     enum { ABOUT_DIRECTORY, ABOUT_LEADER, ABOUT_REPLICA, ABOUT_OFFLINE, ABOUT_SET_ASIDE, ABOUT_WAIT } about;

@@ -1,15 +1,17 @@
-/* Keeps track of the API versions of the active controller. ApiVersions lists a forwarded API only in versions
- * that this node and the active controller share (api/api_versions.c). Requests in other versions get
- * UNSUPPORTED_VERSION.
+/* Keeps track of the API versions that the active controller (the quorum's leader) supports. A broker
+ * forwards some requests, such as CreateTopics, to the active controller. So the broker's ApiVersions
+ * response lists a forwarded API only in the versions that both this node and the active controller support
+ * (api/api_versions.c). Requests in other versions get UNSUPPORTED_VERSION.
  *
- *   net[0]: a connection to a controller is ready ──► control loop: versions by controller ◄── a new leader
- *                                                       │
- *   each of net[]:  net_loop.controller ◄── a copy ─────┘
+ *     net[0]: a connection to a controller is ready ──► control loop: versions by controller ◄── a new leader
+ *                                                         │
+ *     each of net[]:  net_loop.controller ◄── a copy ─────┘
  *
- * Source:  the ApiVersions response at the start of each connection, so it costs no extra request.
- * Default: this node's own versions, until those of a leader are known, and whenever this node leads. While
- *          there is no leader, or the versions of a new leader aren't known yet, those of the previous leader
- *          stay in force.
+ * Source:  the ApiVersions response at the start of each connection to a controller, so no extra request is
+ *          needed.
+ * Default: this node's own versions count until a leader's versions are known, and whenever this node is the
+ *          leader. While there is no leader, or the versions of a new leader aren't known yet, the previous
+ *          leader's versions stay in force.
  * Memory:  the versions of up to LEADER_APIS_MAX controllers. The oldest are forgotten first. Each change
  *          sends one message to each loop of node.net. */
 #pragma once
@@ -23,15 +25,18 @@ enum { LEADER_APIS_MAX = 32 };
 
 /* Call it before the loops of node.net start. */
 struct leader_apis *leader_apis_new(struct node *node, struct loop *control);
-/* channel_options.ready, on net[0]; arg: the struct leader_apis. */
+/* Notes the API versions of a controller to which a connection has become ready. This is a callback for
+ * channel_options.ready: it runs on the loop net[0], and `arg` is the struct leader_apis. */
 void leader_apis_learn(void *arg, int32_t controller, const struct ApiVersionsResponse *has);
-/* On the control loop; -1: no leader is known. */
+/* Sets the node that is the active controller; `leader` is -1 if none is known. Call it on the control
+ * loop. */
 void leader_apis_set_leader(struct leader_apis *r, int32_t leader);
 /* Returns the versions in force, to initialize a new loop. Call it on the control loop. */
 struct api_ranges leader_apis_current(const struct leader_apis *r);
-/* Sends nothing more to the loops. Call it before the first of them stops. */
+/* After this call no more messages go to the loops. Call it before the first loop of node.net stops. */
 void leader_apis_end(struct leader_apis *r);
-void leader_apis_drop(struct leader_apis *r); /* after the loops of node.net have stopped */
+void leader_apis_drop(struct leader_apis *r); /* Call it after the loops of node.net have stopped. */
 
-/* Any loop. Narrows [min, max] to the versions that the controller supports. False: none are left. */
+/* Narrows the range [*min, *max] of versions of the API `key` to the versions that the active controller
+ * supports. Returns false if no version is left. May be called on any loop. */
 bool leader_apis_intersect(const struct api_ranges *c, int16_t key, int16_t *min, int16_t *max);

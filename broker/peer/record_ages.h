@@ -1,35 +1,42 @@
-/* Gets the ages of records in any partitions from their leaders, with one RecordAges call for each leader.
+/* Asks the leaders of any partitions how old the records at given offsets are, with one RecordAges request
+ * for each leader. A group's coordinator uses the ages to give the group's lag as a time.
  *
- *     record_ages_want() for each record, record_ages_request() ─► done(): each struct record_age is filled in
+ * Call record_ages_want() for each record, and then record_ages_request(). When the callback done() runs,
+ * each struct record_age is filled in.
  *
- * Loop:   the channel's home.
+ * Loop:   the loop on which the channel is called.
  * Memory: from the arena.
- * Order:  done() runs once, never inside a function of this header.
- * Always: if a leader doesn't respond, or runs Kafka or weir 0.3.0, only the ages in its partitions are unknown. */
+ * Order:  done() runs once, and never inside a function of this header.
+ * Always: if a leader doesn't respond, or runs Kafka or weir 0.3.0, only the ages in that leader's partitions
+ *         are unknown. */
 #pragma once
 #include "base/containers/vector.h"
 #include "broker/peer/channel.h"
 #include "metadata/image.h"
 
-enum { RECORD_AGES_MAX = 20000 }; /* for one leader; further ages stay unknown */
+/* The most records that one leader is asked about; further ages stay unknown. */
+enum { RECORD_AGES_MAX = 20000 };
 
 struct record_age {
-    int64_t age_ms;         /* -1: unknown */
-    int16_t retention_used; /* in thousandths; these three are as in RecordAges.msg */
+    int64_t age_ms; /* -1 if the age is unknown */
+    /* How much of its retention the record has used up, in thousandths. RecordAges.msg describes this field
+     * and the next two. */
+    int16_t retention_used;
     int64_t deleted;
     bool is_unstable;
 };
 
-/* The caller sets the first two fields, and zeroes the rest. */
+/* One query for the ages of some records. The caller sets `arena` and `done`, and zeroes the other fields. */
 struct record_ages {
     struct arena *arena;
     void (*done)(struct record_ages *a);
     VECTOR(struct ages_of_leader *) leaders;
-    int calls; /* in progress */
+    int calls; /* the requests in progress */
     struct msg finish;
 };
 
-/* Returns where the age will be. NULL: it stays unknown. */
+/* Adds the record at `offset` to the query. Returns the struct that will have the record's age when done()
+ * runs, or NULL if the age can't be asked for. */
 const struct record_age *record_ages_want(struct record_ages *a, const struct image_topic *topic,
                                           int32_t partition, int64_t offset);
 void record_ages_request(struct record_ages *a, struct loop *home, struct channel *channel);

@@ -1,15 +1,20 @@
-/* Tries out new TLS and SASL settings of this node before a client's change is accepted.
- * Loop:   the pool, because it reads files. It changes nothing.
- * Always: settings pass only if
- *         1. all listeners, and this node's own connections, can use them;
- *         2. the node can still connect to itself as to another node, if it could before. The other nodes get their change earlier or
- *            later, so the old settings must also work on either side. */
+/* Tries out new TLS and SASL settings of this node before a client's change of these settings is accepted, so
+ * that a mistake can't cut the node off.
+ * Loop:   the thread pool, because the functions read files. They change nothing.
+ * Always: the new settings pass only if both of these hold:
+ *           1. All listeners, and this node's own connections to other nodes, can use the new settings.
+ *           2. If the node could connect to itself before, as it would to another node, it still can. The
+ *              other nodes get the change earlier or later than this node. So such a connection must also
+ *              work with the old settings at one end and the new settings at the other. */
 #pragma once
 #include "broker/peer/dial.h"
 
-/* If it returns false, `why` has a sentence for the client. */
+/* Returns true if the node may change from the settings `before` to `after`. If it returns false, `why` has a
+ * sentence for the client. */
 bool security_trial_passes(const struct node *node, const struct config *before, const struct config *after,
                            char *why, size_t why_size);
-/* The first half of 2, for changes that no request to this node has made. Also false if the node has no secure listener of that kind. */
+/* Returns true if this node, with the settings `c`, could connect to its own listener as it would to another
+ * node's. Also returns false if the node has no secure listener for `to`. Use it for changes that didn't come
+ * as a request to this node. */
 bool security_connects_to_itself(const struct node *node, const struct config *c, enum dial_to to, char *why,
                                  size_t why_size);

@@ -1,16 +1,20 @@
-/* Takes items of work to the brokers that are responsible for them: it finds the broker, lets items share requests, and retries. The
- * markers of transactions are such items. A `struct sender_kind` says what differs from one use to the next.
+/* Delivers items of work to the brokers that are responsible for them, for example transaction markers to the
+ * leaders of their partitions. The sender finds each item's broker, lets many items share a request, and
+ * retries. Each use of a sender has a "kind": a struct sender_kind with the callbacks that build the requests
+ * and read the responses. An item has these states:
  *
  *     sender_add() ──► IDLE ── sender_queue() ──► QUEUED ── sender_take(), or kind->failed() ──► IDLE
  *                       └── sender_retry() ──► BACKING_OFF ──┘ after its delay
  *
- * There is a queue for each broker and channel (user_channels.h), in which users take turns. Queues are sent at the end of the loop's
- * turn, as far as their limits allow. So the items that come meanwhile share requests.
+ * There is a queue for each broker and channel (user_channels.h), in which the items of different users take
+ * turns. The queues are sent at the end of the loop's turn, as far as their limits allow. So the items that
+ * arrive during one turn share requests.
  *
- * Loop:   one that has connections and an image. Only sender_flush() runs a callback inside a call.
- * Memory: an item is lent from sender_add() until sender_remove(), which may come at any time.
+ * Loop:   any loop that has connections and a metadata image. Only sender_flush() runs a callback before it
+ *         returns.
+ * Memory: an item must stay valid from sender_add() until sender_remove(), which may be called at any time.
  * Always: 1. an item is sent only to the broker that the newest image names
- *         2. the kind may use an item's link only while the item is idle
+ *         2. the kind may use an item's `link` only while the item is idle
  *         3. after sender_stop() no request leaves, and each item that is queued or retried fails */
 #pragma once
 #include "base/containers/deadlines.h"
@@ -21,38 +25,47 @@ struct send_queue;
 
 struct send_item {
     enum { SEND_IDLE, SEND_QUEUED, SEND_BACKING_OFF } state;
-    int failures; /* counted by sender_retry(); the kind may reset it */
+    int failures; /* counted by sender_retry() for the back-off; the sender's user may reset it */
     struct list link;
     struct sender *sender;
     uint64_t user;
     /* private */
     int channel;
     int32_t broker;
-    int64_t image_offset; /* of the image that has named it */
+    int64_t image_offset; /* the offset of the metadata image in which `broker` was looked up */
     int64_t timeout_at_ms;
-    struct deadline due; /* of its retry, or else of its timeout */
+    struct deadline due; /* the time of the item's next retry, or else of its timeout */
 };
 
 struct send_request {
     struct arena arena;
-    struct node_call call; /* the kind fills it, except for `to`, `arena` and `done` */
-    int64_t weight;        /* 1, unless the kind changes it before it is sent */
-    struct list items;     /* for the kind, which empties it in responded() */
-    void *state;           /* for the kind */
+    struct node_call call; /* sender_kind.send() fills the call, except for `to`, `arena` and `done` */
+    /* What the request counts against sender_kind.weight_max; 1 unless it is changed before sending. */
+    int64_t weight;
+    struct list items; /* a list for the callbacks of sender_kind; responded() must empty it */
+    void *state;       /* free for use by the callbacks of sender_kind */
     struct send_queue *queue;
 };
 
 struct sender_kind {
     const char *purpose; /* a part of the client id */
-    int64_t weight_max;  /* a queue waits while its requests in flight weigh this much */
-    /* Kafka reads a connection's next request only when it has responded to the last one. If this is set, the queue of such a broker waits
-     * while it has any request in flight, and so fills fewer and larger ones. */
+    /* A queue sends no more requests while the weights of its requests in flight add up to this much. */
+    int64_t weight_max;
+    /* Kafka reads a connection's next request only when it has responded to the last request. If this flag is
+     * set, the queue for a broker that runs Kafka waits while it has any request in flight, and so fills
+     * fewer and larger requests. */
     bool waits_for_kafka;
-    bool has_one_channel;                           /* for all users */
-    int32_t (*find_broker)(struct send_item *item); /* negative: none. Only an image changes it */
-    void (*send)(struct send_queue *q); /* calls sender_take() at least once, and sends what it has taken */
-    void (*responded)(struct send_request *r); /* also runs if the call fails; then `r` is freed */
-    /* E_LEADER_NOT_AVAILABLE: it has no broker. E_TIMEOUT: the kind must remove it. E_CANCELED: the sender has stopped. */
+    bool has_one_channel; /* if true, all users share one channel */
+    /* Returns the broker to which the item must go, or a negative number if there is none. The result may
+     * change only with a new metadata image. */
+    int32_t (*find_broker)(struct send_item *item);
+    /* Builds a request from the queue's items: calls sender_take() at least once, and sends what it has
+     * taken. */
+    void (*send)(struct send_queue *q);
+    /* Called with the response to a request, and also if the call has failed. `r` is freed afterwards. */
+    void (*responded)(struct send_request *r);
+    /* Called if an item can't be sent. `why` is E_LEADER_NOT_AVAILABLE if the item has no broker, E_CANCELED
+     * if the sender has stopped, or E_TIMEOUT. After E_TIMEOUT the callback must call sender_remove(). */
     void (*failed)(struct send_item *item, enum err why);
 };
 
@@ -63,8 +76,8 @@ struct sender {
     const struct sender_kind *kind;
     struct user_channels channels;
     struct list queues;
-    struct turns unrouted;   /* items that still need a broker */
-    struct list backing_off; /* items */
+    struct turns unrouted;   /* the items whose broker hasn't been looked up yet */
+    struct list backing_off; /* the items that wait for a retry */
     struct deadlines deadlines;
     struct timer timer;
     struct msg flush;
@@ -72,25 +85,33 @@ struct sender {
 };
 
 void sender_init(struct sender *s, struct net_loop *net, const struct sender_kind *kind);
-void sender_stop(struct sender *s, struct msg *call); /* returns `call` when the connections have closed */
-/* Returns an item that was still queued when the loop ended, or NULL. Remove each before sender_drop(). */
+void sender_stop(struct sender *s, struct msg *call); /* Completes `call` when the connections have closed. */
+/* Returns an item that was still queued when the loop ended, or NULL if there is none. Remove each such item
+ * before sender_drop(). */
 struct send_item *sender_late_item(struct sender *s);
 void sender_drop(struct sender *s);
 
 enum { SEND_NO_TIMEOUT = -1 };
 void sender_add(struct sender *s, struct send_item *item, uint64_t user, int64_t timeout_ms);
-int sender_count_items(const struct sender *s, uint64_t user); /* not with has_one_channel */
-/* These four accept an item in any state, and first remove it from its list. */
+/* Returns how many items the user has in the sender. Not allowed if the kind has `has_one_channel` set. */
+int sender_count_items(const struct sender *s, uint64_t user);
+/* Queues the item for sending. This function and the next three accept an item in any state, and first remove
+ * the item from the list that it is in. */
 void sender_queue(struct send_item *item);
-/* Sends the item again, after a delay from backoff_ms(). */
+/* Sends the item again after a delay, which grows from `first_ms` to `max_ms` with the item's failures
+ * (backoff_ms()). */
 void sender_retry(struct send_item *item, int64_t first_ms, int64_t max_ms);
-void sender_withdraw(struct send_item *item); /* makes it idle */
+void sender_withdraw(struct send_item *item); /* Makes the item idle, so that it isn't sent. */
 void sender_remove(struct send_item *item);
-/* Sends now instead of at the end of the turn. The kind's callbacks must not call it. */
+/* Sends the queued items now, instead of at the end of the loop's turn. The callbacks of sender_kind must not
+ * call this function. */
 void sender_flush(struct sender *s);
 
-/* For the kind's send() and responded(). */
-struct send_item *sender_take(struct send_queue *q); /* NULL: it is empty, or its next item has moved */
-int64_t sender_room(const struct send_queue *q);     /* the weight that is left */
+/* ---- for the callbacks send() and responded() of a sender_kind ---- */
+/* Takes the next item from the queue. Returns NULL if the queue is empty, or if its next item now belongs to
+ * another broker. */
+struct send_item *sender_take(struct send_queue *q);
+/* Returns how much more weight of requests the queue may have in flight (sender_kind.weight_max). */
+int64_t sender_room(const struct send_queue *q);
 struct send_request *sender_new_request(struct send_queue *q);
 void sender_send(struct send_request *r);

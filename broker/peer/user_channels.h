@@ -1,11 +1,16 @@
-/* A few channels for work that a broker does for its users. Responses leave a connection in order, and a user can make its own late on
- * purpose, for example by writing faster than its followers copy. On a single channel all other users would wait for them.
+/* Spreads the calls that a broker makes for different users over a few channels, so that one user can't delay
+ * the others. Responses leave a connection in order, and a user can make its own responses late on purpose,
+ * for example by writing faster than the followers copy. On a single channel, all other users would wait for
+ * those responses.
  *
- * Loop:   the channels' home.
+ * A user holds a channel from user_channels_hold() until the matching user_channels_release().
+ *
+ * Loop:   the loop on which the channels are called.
  * Memory: one entry for each user that holds a channel.
- * Always: 1. a user keeps its channel until it has released all its holds, so its calls keep their order
- *         2. a user gets the first of the channels that have the fewest users. So it shares one only if all are in use, and a sole
- *            user needs only the first */
+ * Always: 1. a user keeps its channel until it has released all its holds, so the user's calls keep their
+ *            order
+ *         2. a new user gets the first of the channels that have the fewest users. So users share a channel
+ *            only if all channels are in use, and a sole user needs only the first channel */
 #pragma once
 #include "base/containers/map.h"
 #include "broker/peer/channel.h"
@@ -13,16 +18,17 @@
 enum { USER_CHANNELS = 4 };
 
 struct user_channels {
-    struct channel *v[USER_CHANNELS]; /* NULL until the caller needs and makes it */
+    struct channel *v[USER_CHANNELS]; /* each is NULL until the caller needs that channel and creates it */
     /* private */
     int n_users[USER_CHANNELS];
     struct map users;
 };
 
 void user_channels_init(struct user_channels *all, struct heap *heap);
-int user_channels_hold(struct user_channels *all, uint64_t user); /* returns an index of `v` */
+/* Returns the index in all->v of the channel that the user must use until user_channels_release(). */
+int user_channels_hold(struct user_channels *all, uint64_t user);
 void user_channels_release(struct user_channels *all, uint64_t user);
 int user_channels_count_holds(const struct user_channels *all, uint64_t user);
-/* Like channel_stop(). */
+/* Calls channel_stop() for all channels, and completes `call` when all have stopped. */
 void user_channels_stop(struct user_channels *all, struct loop *home, struct msg *call);
-void user_channels_drop(struct user_channels *all); /* all holds must be released */
+void user_channels_drop(struct user_channels *all); /* Call it only after all holds were released. */

@@ -1,23 +1,29 @@
-/* The files and settings of a node with secure=true: it lets in only clients that log in over TLS, and a client may do only
- * what ACLs allow. The first start writes these files beside the metadata, for their owner alone:
+/* Prepares the files and settings of a node with secure=true. Such a node lets in only clients that log in
+ * over TLS, and a client may do only what ACLs allow. The first start writes these files beside the metadata,
+ * readable only by their owner:
  *
- *   authority.pem           the key and the certificate of an authority; all nodes of a cluster have the same file
- *   client.properties       how the user admin connects, for --command-config and Java's clients
- *   librdkafka.properties   the same for librdkafka and kcat
- *   ca.pem                  the authority's certificate without its key, which clients trust
+ *     authority.pem           the key and the certificate of the cluster's own certificate authority; all
+ *                             nodes of a cluster have the same file
+ *     client.properties       how the user admin connects, for --command-config and Java's clients
+ *     librdkafka.properties   the same for librdkafka and kcat
+ *     ca.pem                  the authority's certificate without its key, which clients trust
  *
- * The last three are written again if they are missing, or if the authority has been replaced.
- * The rest follows from the authority at each start: a certificate for the names that the machine has then, and the password by
- * which nodes know each other. So a machine may change its address, and there is nothing to renew.
+ * The last three files are written again if they are missing, or if the authority has been replaced. At each
+ * start, the node derives the rest from the authority: a certificate for the names that the machine has then,
+ * and the password with which nodes log in to each other. So a machine may change its address, and there is
+ * nothing to renew.
  *
- * The operator may supply the authority and the password of admin in files, which are only read. Then admin is no user in the
- * metadata, but one in each node's settings, who logs in by PLAIN. So a new password replaces the old one as the nodes restart,
- * and the last three files always follow it.
+ * The operator may supply the authority and admin's password in files, which the node only reads. With such a
+ * password, admin is no user in the metadata. Instead, admin is a user in each node's settings, and logs in
+ * by SASL PLAIN. So a new password replaces the old password as the nodes restart, and the last three files
+ * always have the current password.
  *
- * A node's credentials are all that it takes from the authority: its key and certificate, the authority's certificates, and the two
- * passwords. Another process may issue them into a directory before the start, such as an init container. The node then reads only
- * that directory, and never has the authority's key.
- * Loop:   the main thread, before any loop.
+ * A node's credentials are all that the node takes from the authority: its key and certificate, the
+ * authority's certificates, and the two passwords. Another process, such as an init container, may issue the
+ * credentials into a directory before the start. The node then reads only that directory, and never has the
+ * authority's key.
+ *
+ * Loop:   the main thread, before any loop runs.
  * Memory: from the arena. */
 #pragma once
 #include "base/io.h"
@@ -30,31 +36,41 @@
 #define SECURED_ADMIN "admin"
 #define SECURED_NODE  "weir-node" /* the user that nodes use to log in to each other */
 
-/* Why a node's presets couldn't be computed. */
+/* Why the default settings of a node (node_presets.h) couldn't be computed. */
 struct presets_error {
-    const char *text; /* a sentence for the operator; NULL: no error */
-    bool temporary;   /* a later start may succeed with the same settings */
+    const char *text; /* a sentence for the operator; NULL if there was no error */
+    bool temporary;   /* true if a later start may succeed with the same settings */
 };
 
 struct secured_node {
     struct io *io;
     struct arena *arena;
     struct presets_error *error;
-    const char *dir;              /* the metadata directory */
-    const char *creator;          /* the machine that creates the cluster's authority; NULL: this one */
-    const char *hosts;            /* how others reach this node: "DNS:a.example,IP:10.0.0.1" */
-    struct slice authority_files; /* paths, separated by commas; null: authority.pem */
-    const char *password_file;    /* of admin; NULL: the password follows from the authority */
-    const char *credentials_dir;  /* NULL: the credentials are issued at each start, and stay in memory */
-    bool issues;                  /* write credentials_dir, instead of reading it */
-    bool writes;                  /* false: create no file in `dir` */
+    const char *dir; /* the metadata directory */
+    /* The machine that creates the cluster's certificate authority; NULL if that is this machine. */
+    const char *creator;
+    /* The names for this node's certificate, such as "DNS:a.example,IP:10.0.0.1". */
+    const char *hosts;
+    /* The paths of the authority's files, separated by commas; a null slice for authority.pem. */
+    struct slice authority_files;
+    /* The file with admin's password; NULL if the password is derived from the authority. */
+    const char *password_file;
+    /* The directory with the node's credentials; if NULL, they are issued at each start and stay in
+     * memory. */
+    const char *credentials_dir;
+    /* If true, the credentials are written to `credentials_dir`, instead of read from it. */
+    bool issues;
+    bool writes; /* if false, no file is created in `dir` */
 };
 struct secured {
-    const char *v[12]; /* "name=value" */
+    const char *v[12]; /* the settings that secure=true implies, as "name=value" */
     int n;
     const char *client;   /* the path of client.properties */
-    const char *password; /* of the user admin */
-    bool scram;           /* a new cluster needs admin in its metadata; false: the settings have that user */
+    const char *password; /* the password of the user admin */
+    /* True if a new cluster needs admin as a SCRAM user in its metadata; false if the settings have that
+     * user. */
+    bool scram;
 };
-/* false: node->error says why. */
+/* Reads or creates the security files, and fills `out` with the resulting settings. Returns false on failure,
+ * and then node->error says why. */
 bool secured_prepare(const struct secured_node *node, struct secured *out);

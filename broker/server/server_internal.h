@@ -1,7 +1,8 @@
-/* Shared by the files that start and stop a node. start.c and stop.c each have a table of stages, which stages.c runs.
- * register.c registers the node, threads.c creates its loops, reload.c applies changed settings, and service.c
- * reports to the service manager.
- * Loop: the control loop, unless a stage or a comment names another one. */
+/* What the files that start and stop a node share. The start and the stop are each a table of stages, in
+ * start.c and stop.c, which stages.c runs one after the other. register.c registers the node with the
+ * controller, threads.c creates the node's loops, reload.c applies changed settings, and service.c reports to
+ * the service manager (systemd).
+ * Loop: the control loop, unless a stage or a comment names another loop. */
 #pragma once
 #include "base/call.h"
 #include "base/crypto/crypto.h"
@@ -27,7 +28,7 @@
 
 enum {
     LISTENERS_MAX = 16,
-    FILES_OF_NODE = 32, /* files that are always open */
+    FILES_OF_NODE = 32, /* the files that a node always has open */
     FILES_OF_LOOP = 8
 };
 
@@ -46,19 +47,22 @@ struct part_event {
         PART_STOP_NEVER,
         PART_DROP
     } kind;
-    const struct published *old, *now; /* of PART_IMAGE */
-    struct call_group *stops;          /* each part that stops adds a call */
+    const struct published *old, *now; /* with PART_IMAGE, the previous and the new metadata image */
+    struct call_group *stops;          /* each component that begins to stop adds a call to this group */
 };
 
-/* One stage of the start or the stop. A field says on which loops its function runs. The next stage begins when
- * `call` has been returned on all of these loops. A table ends with an empty row. */
+/* One stage of a node's start or stop. The name of each field says on which loops its function runs. The next
+ * stage begins when the functions have completed `call` on all of these loops. A table of stages ends with an
+ * empty row. */
 struct stage {
     void (*control)(struct server *s, struct msg *call);
     void (*acceptor)(struct server *s, struct msg *call);
-    void (*registry)(struct server *s, struct msg *call); /* that of the schema registry's port */
+    /* Runs on the loop that serves the schema registry's port. */
+    void (*registry)(struct server *s, struct msg *call);
     void (*each_net)(struct net_loop *l, struct msg *call);
     void (*each_serving)(struct serving_loop *d, struct msg *call);
-    enum part_event_kind stops_parts; /* for the functions that stop the rows of node/parts.def */
+    /* Says which components of node/parts.def stop, if this stage's functions stop components. */
+    enum part_event_kind stops_parts;
 };
 extern const struct stage STOP_STAGES[];
 
@@ -69,15 +73,16 @@ struct server {
     struct authorizer authorizer;
     struct log_dirs log_dirs;
     struct initial_state initial;
-    struct log_storage *storage; /* NULL: not a broker, or not started yet */
+    struct log_storage *storage; /* NULL if the node is no broker, or if its storage isn't started yet */
     struct net_limits limits;
     struct listener_open listeners[LISTENERS_MAX];
     int n_listeners;
-    const struct stage *stages; /* the table that runs, or ran last */
-    const struct stage *stage;  /* its current row; NULL: the start is complete */
+    const struct stage *stages; /* the table of stages that is running, or ran last */
+    const struct stage *stage;  /* the current row of `stages`; NULL once the start is complete */
     struct msg stage_call;
     struct msg *waiting_stage; /* the call of a stage that waits for an event: see stage_resume() */
-    enum err start_err;        /* set by a stage on another loop: the node stops when that stage has ended */
+    /* Set by a stage that fails on another loop; the node stops when that stage has ended. */
+    enum err start_err;
     char start_why[400];
     bool loaded; /* the metadata has been loaded */
     struct registration *registration;
@@ -89,20 +94,23 @@ struct server {
     int64_t broker_epoch;
     enum phase phase;
     bool leaving; /* a controlled shutdown is in progress */
-    /* What server_may_lack_records() said when the stop began. It goes into the clean-shutdown marker. */
+    /* What server_may_lack_records() returned when the stop began. The value is stored in the marker file of
+     * the clean shutdown. */
     bool may_lack_records;
-    bool restarts; /* the node stops to start again */
-    bool serves;   /* it has the broker role */
+    bool restarts; /* true if the node stops in order to start again */
+    bool serves;   /* true if the node has the broker role */
     enum err why;  /* the reason for the stop */
     char why_text[800];
-    struct reloader *reloader; /* NULL: no image has been published yet */
+    struct reloader *reloader; /* NULL until the first metadata image is published */
     struct timer reminder;     /* logs what `waiting_stage` waits for */
-    struct timer service_tick; /* service.c */
-    struct addr monitor_at;    /* metrics.listener; port 0: there is none */
+    struct timer service_tick; /* the timer for the periodic notifications of service.c */
+    struct addr monitor_at;    /* the address of metrics.listener; port 0 if that isn't set */
     struct addr registry_at;
-    const char *registry_host;                               /* NULL: it serves no schema registry */
-    struct listener_security *http_security[HTTP_LISTENERS]; /* at the start; may be NULL */
-    bool watchdog_waits;                                     /* for the loops of node.net */
+    const char *registry_host; /* NULL if the node serves no schema registry */
+    /* The security settings of the HTTP listeners, as read at the start; each may be NULL. */
+    struct listener_security *http_security[HTTP_LISTENERS];
+    /* True while the watchdog of service.c waits for the loops of node.net to respond. */
+    bool watchdog_waits;
     struct msg watchdog, signal;
 };
 
@@ -113,19 +121,22 @@ static inline struct server *server_of(struct node *node)
 
 /* stages.c */
 void stages_run(struct server *s, const struct stage *stages);
-void stage_resume(struct server *s); /* returns s->waiting_stage, if there is one */
+/* Lets the start or the stop continue, if a stage waits for an event: completes s->waiting_stage. */
+void stage_resume(struct server *s);
 /* stop.c */
 void server_stop(struct server *s, const char *why);
-/* Stops the node after an error. advice: what the operator can do; NULL: `what` says it. */
+/* Stops the node after an error. `what` says what has failed. `advice` says what the operator can do, and is
+ * NULL if `what` says that already. */
 void server_fail(struct server *s, enum err err, const char *what, const char *advice);
-/* The same, but the error's own text isn't added to the message. */
+/* Like server_fail(), but uses `message` as it is, without adding the text of `err`. */
 void server_fail_with_message(struct server *s, enum err err, const char *message);
-void server_free(struct server *s); /* after the last stage of the stop */
+void server_free(struct server *s); /* Call it after the last stage of the stop. */
 /* start.c */
-/* Resolves the listener's host to its first address, and reads the listener's certificates. It may block. */
+/* Resolves the listener's host to its first address, and reads the listener's certificates. May block. */
 enum err listener_prepare(struct io *io, const struct config *c, const struct config_listener *l, char *why,
                           size_t why_size, struct listener_open *out);
-/* Sets `at` to the address of metrics.listener, and returns its host. If there is none, the port is 0 and it returns NULL. It may block. */
+/* Sets *at to the address of metrics.listener, and returns that listener's host. If the setting is empty,
+ * sets the port to 0 and returns NULL. May block. */
 const char *metrics_listener_resolve(const struct node *node, struct arena *a, struct addr *at);
 /* service.c: notifications to the service manager */
 void service_notify_starting(struct server *s);
@@ -133,14 +144,18 @@ void service_notify_ready(struct server *s);
 void service_notify_stopping(struct server *s);
 /* register.c */
 void server_registration_new(struct server *s);
-/* Reports the cordoned log directories to the controller if they differ from those in the image. */
+/* Reports the directories in cordoned.log.dirs to the controller, if they differ from those that the metadata
+ * has for this broker. */
 void server_report_cordoned(struct server *s, const struct image *image);
-/* A stage: returns `call` once the node may serve. */
+/* A stage of the start: registers the node with the controller, and completes `call` once the node may
+ * serve. */
 void server_register(struct server *s, struct msg *call);
-/* Controlled shutdown: other brokers take over this one's partitions, then it stops. */
+/* Begins a controlled shutdown: other brokers take over this broker's partitions, and then this broker
+ * stops. */
 void server_leave(struct server *s);
 /* parts.c */
-/* Passes the event to all parts of that owner. */
+/* Passes the event to all components (node/parts.def) of `owner`, which is the node or one of its loops, as
+ * `of` says. */
 void parts_run(enum part_owner of, void *owner, struct part_event e);
 /* threads.c */
 int serving_loop_count(const struct node *n);
@@ -150,10 +165,13 @@ void net_loop_on_image(struct image_slot *slot, const struct published *old, con
 void loops_free(struct server *s);
 /* reload.c */
 struct reloader *reloader_start(struct server *s);
-/* Returns `call` when the newest settings are applied. */
+/* Completes `call` when the newest settings are applied. */
 void reloader_await(struct reloader *r, struct msg *call);
-void reloader_stop(struct reloader *r, struct msg *call); /* heap_free() frees it, after control_stop() */
-/* After a clean stop the controller believes that a broker's logs are complete, and may elect one without comparing it with a second
- * (metadata/election/election.h). True if that would be wrong: this process began after a crash or from an older disk, and some of its replicas
- * haven't caught up since. Call it before a controlled shutdown, which takes all replicas out of their ISRs. */
+/* The caller frees the reloader with heap_free(), after control_stop(). */
+void reloader_stop(struct reloader *r, struct msg *call);
+/* Returns true if this broker's logs may lack records: this process began after a crash or from an older copy
+ * of the disk, and some of its replicas haven't caught up since. A clean stop must record that. Otherwise the
+ * controller believes that the logs are complete, and may elect one of them without comparing it with a
+ * second replica (metadata/election/election.h). Call it before a controlled shutdown, which takes all
+ * replicas out of their ISRs. */
 bool server_may_lack_records(const struct server *s);

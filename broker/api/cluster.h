@@ -1,7 +1,9 @@
-/* The cluster as seen through one listener: shared by Metadata, DescribeCluster and DescribeTopicPartitions.
+/* The cluster's brokers and partitions as a client sees them through one listener. Metadata, DescribeCluster
+ * and DescribeTopicPartitions share this view. The header also has helpers for authorizing requests.
  * Loop:   the request's loop.
- * Memory: a view comes from the request's arena and uses the loop's image. It is valid for one callback, or
- *         as long as a long response holds that image. */
+ * Memory: a view comes from the request's arena, and points into the loop's metadata image. So a view is
+ *         valid during one callback, or for as long as a response that is built in several steps holds that
+ *         image. */
 #pragma once
 #include "broker/control/controller/control.h"
 #include "metadata/image.h"
@@ -9,34 +11,38 @@
 struct node_view {
     int32_t id;
     const struct image_broker *broker;
-    const struct endpoint *at; /* on the request's listener; NULL: none */
+    /* The broker's endpoint on the request's listener; NULL if it has none there. */
+    const struct endpoint *at;
 };
 
 struct cluster_view {
-    struct node_view *v; /* all registered brokers, by id */
+    struct node_view *v; /* all registered brokers, sorted by id */
     int n;
 };
 
 void cluster_view_init(struct cluster_view *c, struct request *r);
-const struct node_view *cluster_node(const struct cluster_view *c, int32_t id); /* NULL: not registered */
+/* Returns NULL if no broker with that id is registered. */
+const struct node_view *cluster_node(const struct cluster_view *c, int32_t id);
 static inline bool node_alive(const struct node_view *n)
 {
     return n && n->at && !n->broker->reg.fenced;
 }
-/* The broker that clients see as the controller: this one, because every broker accepts the controller's
- * requests and this one is alive. While it is fenced, a random unfenced one. -1: none. */
+/* Returns the id of the broker that responses name as the controller. That is normally this broker, because
+ * every broker accepts the requests for the controller, and this broker is known to be alive. While this
+ * broker is fenced, it is a random unfenced broker, or -1 if there is none. */
 int32_t cluster_controller(const struct cluster_view *c, struct request *r);
 
-/* A partition as clients see it: its leader, or why it has none. */
+/* A partition as clients see it: its leader and replicas, or the error that says why it has no leader. */
 struct partition_view {
     enum err err;
-    int32_t leader;      /* -1: none that can be reached through this listener */
-    struct ids replicas; /* from the image or the arena */
+    int32_t leader;      /* -1 if there is no leader that can be reached through this listener */
+    struct ids replicas; /* the ids lie in the metadata image or in the arena */
     struct ids isr;
     struct ids offline;
 };
-/* alive_only: omits replicas without an endpoint and reports an error for them (Metadata v0). no_listener:
- * the error if the leader has no endpoint on this listener. */
+/* How a request's version reports unreachable replicas. If `alive_only` is set, as for Metadata v0, replicas
+ * without an endpoint are left out, and cause an error. `no_listener` is the error for a leader that has no
+ * endpoint on the request's listener. */
 struct partition_view_rules {
     bool alive_only;
     enum err no_listener;
@@ -46,14 +52,18 @@ void partition_view_init(struct partition_view *p, const struct cluster_view *c,
 /* Points an int32 array of a generated response at `ids`, without copying. The encoder only reads it. */
 #define IDS_LEND(array, ids) ((array).v = (int32_t *)(ids).v, (array).n = (ids).n)
 
-/* The client's IP address, formatted as Java does. */
+/* Returns the client's IP address, formatted as Java formats it. */
 const char *peer_ip_text(struct request *r);
 
-/* The operations that this client may do, one bit for each of Kafka's. All of them if the node has no authorizer. */
+/* Returns the operations that this client may do on the resource, with one bit for each of Kafka's ACL
+ * operations. If the node has no authorizer, all operations are allowed. */
 int32_t authorized_operations(const struct request *r, enum acl_resource type, struct slice name);
-/* Returns true if the client may do `op` on the cluster. Otherwise `failed` fills r->out, and the response is sent. */
+/* A callback that fills r->out with the error `err`. cluster_authorize_or_respond() returns true if the
+ * client may do `op` on the cluster. Otherwise that function calls this callback, sends the response, and
+ * returns false. */
 typedef void (*cluster_failed_fn)(struct request *r, enum err err);
 bool cluster_authorize_or_respond(struct request *r, enum acl_operation op, cluster_failed_fn failed);
-/* Calls cluster_authorize_or_respond(), then lets the controller decide (control.h). */
+/* Calls cluster_authorize_or_respond(). If the client is authorized, has the controller decide the request
+ * with `decide` (control.h). */
 void cluster_authorize_and_decide(struct request *r, enum acl_operation op, ctl_decide_fn decide,
                                   cluster_failed_fn failed);

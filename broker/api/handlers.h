@@ -1,4 +1,5 @@
-/* The handler functions, declared from handlers.def. broker/request/request.h says what a handler may do. */
+/* Declares the function that handles each API, from the table in handlers.def, and finds the handler for an
+ * API key. broker/request/request.h says what a handler may do. */
 #pragma once
 #include "broker/request/request.h"
 
@@ -12,9 +13,14 @@ enum handler_row {
 #undef X
 };
 
-const struct handler *handler_find(int16_t key);             /* any row; NULL: unknown */
-const struct handler *handler_find_broker(int16_t key);      /* on the listeners for clients */
-const struct handler *handler_find_controller(int16_t key);  /* on the controller listener */
-const struct handler *handler_next(const struct handler *h); /* NULL: the first; NULL after the last */
+/* Returns the API's handler on any listener, or NULL if the key is unknown. */
+const struct handler *handler_find(int16_t key);
+/* Returns the API's handler on the listeners for clients. */
+const struct handler *handler_find_broker(int16_t key);
+/* Returns the API's handler on the controller listener. */
+const struct handler *handler_find_controller(int16_t key);
+/* Iterates over all handlers: pass NULL to get the first. Returns NULL after the last. */
+const struct handler *handler_next(const struct handler *h);
 
-void fetch_metadata(struct request *r); /* Fetch on the controller listener */
+/* Handles a Fetch on the controller listener, which reads the metadata log. */
+void fetch_metadata(struct request *r);

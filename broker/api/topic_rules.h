@@ -1,7 +1,8 @@
-/* Caches topic settings for produce requests, so that they needn't be looked up in the image each time.
- * Loop:   the loop that owns it.
- * Memory: one row for each topic that was produced to. All rows are dropped when any setting changes or a topic
- *         is deleted (topic_rules_on_new_image). */
+/* Caches the settings of topics for Produce requests, so that each request needn't look them up in the
+ * metadata image.
+ * Loop:   each loop has its own cache, and only that loop uses it.
+ * Memory: one entry for each topic that was produced to. All entries are dropped when any setting changes or
+ *         a topic is deleted (topic_rules_on_new_image()). */
 #pragma once
 #include "base/containers/map.h"
 #include "broker/node/node.h"

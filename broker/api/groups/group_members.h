@@ -1,12 +1,16 @@
-/* What the handlers of groups have in common. */
+/* Helpers that the handlers of consumer groups, streams groups and share groups have in common. */
 #pragma once
 #include "broker/request/request.h"
 
-/* True if the new group protocol (KIP-848) is on. group.version and group.coordinator.rebalance.protocols decide that. */
+/* Returns true if the new consumer group protocol (KIP-848) is enabled. The feature level group.version and
+ * the setting group.coordinator.rebalance.protocols decide that. */
 bool is_consumer_protocol_enabled(const struct request *r);
-/* The same for streams groups (KIP-1071), with streams.version. */
+/* Returns true if streams groups (KIP-1071) are enabled. The feature level streams.version and the setting
+ * group.coordinator.rebalance.protocols decide that. */
 bool is_streams_protocol_enabled(const struct request *r);
-bool is_share_protocol_enabled(const struct request *r); /* share.version decides that */
+/* Returns true if the feature level share.version enables share groups (KIP-932). */
+bool is_share_protocol_enabled(const struct request *r);
 
-/* Sends the whole request to the group's coordinator and responds, or refuses it with `err`. */
+/* Passes the whole request to the coordinator of `group`, and then sends the response. If `err` isn't E_OK,
+ * responds with that error instead. */
 void call_group_coordinator(struct request *r, struct slice group, enum err err);

@@ -1,18 +1,20 @@
-/* Incremental fetch sessions (KIP-227): the broker remembers which partitions a consumer or follower fetches.
- * The first request of a session names all partitions, later ones only what has changed. No I/O, no clock, no
- * metadata image.
+/* Incremental fetch sessions (KIP-227): the broker remembers which partitions a consumer or a follower
+ * fetches. The first request of a session names all partitions, and later requests name only what has
+ * changed. This module uses no I/O, no clock and no metadata image.
  *
  * Loop:   a session belongs to the loop that created it. A client that reconnects to another loop gets
  *         FETCH_SESSION_ID_NOT_FOUND, as after a restart, and starts a new session.
- * Owner:  a session belongs to the user who began it. For every other user it doesn't exist. All anonymous
- *         clients are one user.
- * Memory: clients and followers have separate caches, so neither evicts the other. Each has a limit in sessions
- *         (max.incremental.fetch.session.cache.slots) and in bytes. One user's sessions may take half of the
- *         clients' bytes. If there is no space, the response has no session.
- * Idle:   a session may have thousands of partitions, and few of them change. The others are idle, and cost a request nothing. A
- *         partition becomes active when a request names it or when it changes, and stays so until its reader has everything.
- * Order:  the response has the partitions in the order of the session. Those that had data move to its end, so that
- *         none starves. */
+ * Owner:  a session belongs to the user who began it. For every other user the session doesn't exist. All
+ *         anonymous clients count as one user.
+ * Memory: clients and followers have separate caches of sessions, so neither evicts the other's sessions.
+ *         Each cache has a limit in sessions (max.incremental.fetch.session.cache.slots) and in bytes. One
+ *         user's sessions may take half of the bytes for clients. If there is no space, the response has no
+ *         session.
+ * Idle:   a session may have thousands of partitions, of which few change. The other partitions are "idle",
+ *         and cost a request no work. A partition becomes "active" when a request names it or when it
+ *         changes, and stays active until the reader has all that is new.
+ * Order:  the response has the partitions in the order of the session. The partitions that had records move
+ *         to the end of that order, so that no partition starves. */
 #pragma once
 #include "base/containers/map.h"
 #include "broker/api/records/fetch_set.h"
@@ -20,69 +22,81 @@
 
 enum { FETCH_SESSION_INITIAL = 0, FETCH_SESSION_FINAL = -1 };
 enum {
-    FETCH_CLIENTS_BYTES = 64 << 20,   /* divided among the loops */
-    FETCH_FOLLOWERS_BYTES = 77 << 20, /* on each loop, because one connection may fetch 200,000 partitions */
+    /* The memory for the sessions of clients, which is divided among the loops. */
+    FETCH_CLIENTS_BYTES = 64 << 20,
+    /* The memory for the sessions of followers on each loop; one connection may fetch 200,000 partitions. */
+    FETCH_FOLLOWERS_BYTES = 77 << 20,
 };
 
 /* The sender of a Fetch request. */
 struct fetch_user {
     struct slice name;
-    bool follower; /* the request has a replica id, and the user has CLUSTER_ACTION */
+    bool follower; /* true if the request has a replica id, and the user has the right CLUSTER_ACTION */
 };
 
-/* What decides the result of a read, besides its partition. A partition is idle only as long as this stays the same. */
+/* Everything besides the partition itself that decides the result of a read. A session skips its unchanged
+ * partitions only as long as these values stay the same from one request to the next. */
 struct fetch_terms {
-    uint64_t access_version; /* net_loop.access_version */
+    uint64_t access_version; /* net_loop.access_version, which grows when topics, partitions or ACLs change */
     int64_t replica_epoch;
-    int64_t period; /* counts up as time passes */
+    int64_t period; /* counts up as time passes, so that even unchanged partitions are read now and then */
     int32_t replica;
     int16_t version;
     int8_t isolation_level;
     bool is_malformed;
-    uint8_t ip[16]; /* ACLs may name hosts */
+    uint8_t ip[16]; /* the client's address, because ACLs may name hosts */
 };
 _Static_assert(sizeof(struct fetch_terms) == 48, "no padding, so that its bytes can be compared");
 
 struct fetch_session {
-    int32_t id; /* 0: it serves one request that has no session, and isn't in the cache */
+    int32_t id; /* 0 if the struct only serves one request without a session; it is then not in the cache */
     struct fetch_set set;
-    struct fetch_terms terms; /* of the last request */
+    struct fetch_terms terms; /* the terms of the last request */
 
     /* Only fetch_session.c uses these. */
     struct fetch_sessions *sessions;
     struct fetch_owner *owner;
     struct map partitions;
     size_t parts_bytes;
-    size_t bytes;  /* its total memory, as charged to its owner */
-    int32_t epoch; /* expected in the next request */
+    size_t bytes;  /* the session's total memory, as charged to its owner */
+    int32_t epoch; /* the session epoch that the next request must have */
     bool by_id;
-    bool busy; /* a request is in progress; only one at a time */
+    bool busy; /* true while a request is in progress; a session serves one request at a time */
     int64_t used_ms;
     uint64_t next_rank;
     struct list lru;
 };
 
-/* For one of `loops`. Its clients get their part of `slots`. Its followers get all, because each broker has a session on every loop. */
+/* Creates the cache of sessions for one loop; the broker has `loops` such loops. The loop's clients get an
+ * equal share of the `slots`. The loop's followers get all `slots`, because each following broker has a
+ * session on every loop. */
 struct fetch_sessions *fetch_sessions_new(struct heap *h, uint64_t seed, int loops, int slots,
                                           size_t clients_bytes, int64_t eviction_ms);
-/* Ends all sessions. The loop's requests must have ended, and all serving loops must run until `call` is returned. */
+/* Ends all sessions, and then completes `call`. The loop's requests must have ended, and all serving loops
+ * must run until `call` is completed. */
 void fetch_sessions_stop(struct fetch_sessions *s, struct msg *call);
-void fetch_sessions_drop(struct fetch_sessions *s); /* after it has stopped */
+/* Call it after fetch_sessions_stop() has completed its call. */
+void fetch_sessions_drop(struct fetch_sessions *s);
 int fetch_sessions_count(const struct fetch_sessions *s);
 
-/* Finds the session of a request and applies the request's changes to it. `new_id` is the id of the session that it may begin.
- * E_OK: *out, or NULL if the request has no session and names all its partitions.
- * E_FETCH_SESSION_ID_NOT_FOUND, E_INVALID_FETCH_SESSION_EPOCH, E_FETCH_SESSION_TOPIC_ID_ERROR: for the whole request */
+/* Finds the session of a Fetch request, or begins one with the id `new_id`, and applies the request's changes
+ * to the session. With E_OK, *out is the session, or NULL if the request has no session and names all its
+ * partitions. The errors apply to the whole request: E_FETCH_SESSION_ID_NOT_FOUND,
+ * E_INVALID_FETCH_SESSION_EPOCH and E_FETCH_SESSION_TOPIC_ID_ERROR. */
 enum err fetch_session_open(struct fetch_sessions *s, struct fetch_user user, const struct FetchRequest *in,
                             int version, int32_t new_id, int64_t now_ms, struct fetch_session **out);
-/* A session with id 0 that has the partitions of `in`, in their order. Its memory counts in `allowance`. */
+/* Returns a temporary session, with id 0, for a request that has no session. It has the partitions of `in`,
+ * in their order. Its memory is charged to `allowance`. */
 struct fetch_session *fetch_session_for_request(struct fetch_sessions *s, const struct FetchRequest *in,
                                                 struct allowance *allowance);
-/* Ends the current request of the session, so that the next one is accepted. May free the session. */
+/* Ends the session's current request, so that the session accepts the next request. May free the session. */
 void fetch_session_close(struct fetch_session *session);
 
 bool fetch_session_is_empty(const struct fetch_session *session);
 void fetch_session_activate_all(struct fetch_session *session);
-void fetch_session_sort(struct fetch_session *session); /* brings the active parts into the session's order */
-/* Returns true if the response must contain this active part. Remembers it as sent, and deactivates it if it is idle. */
+/* Sorts the list of active partitions into the session's order. */
+void fetch_session_sort(struct fetch_session *session);
+/* Returns true if the response must contain this active partition, because it has records, an error or
+ * changed offsets. Remembers what is sent, and deactivates the partition if another read would find nothing
+ * new (part->is_idle). */
 bool fetch_session_must_send(struct fetch_session *session, struct fetch_part *part, bool has_records);

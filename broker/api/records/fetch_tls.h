@@ -1,7 +1,10 @@
-/* TLS copies the records of a response through memory, so their CRCs are checked on the way. The reader still gets a damaged batch this
- * once, but the log learns of it. Loop: the request's. */
+/* Checks the CRCs of the batches in a Fetch response that goes over TLS. TLS has to copy the records through
+ * memory anyway, so they are checked on the way. The client still gets a damaged batch this once, but the
+ * partition's log learns of the damage.
+ * Loop: the request's loop. */
 #pragma once
 #include "broker/api/records/fetch_part.h"
 
-/* Returns the observer for the records of `part`. It lives in the request's arena. */
+/* Returns the observer that checks the records of `part` while they are sent. The observer lives in the
+ * request's arena. */
 struct part_observer *fetch_tls_observer(struct request *r, const struct fetch_part *part);

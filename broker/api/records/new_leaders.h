@@ -1,6 +1,8 @@
-/* If this broker doesn't lead a requested partition, the response names the leader and its address (KIP-951). The client can then go
- * there without a Metadata request. Loop: the request's loop. Memory: from the request's arena and the loop's image, valid for one
- * callback. */
+/* If this broker doesn't lead a requested partition, the response names the leader and its address (KIP-951).
+ * The client can then go to the leader without a Metadata request.
+ * Loop:   the request's loop.
+ * Memory: the results lie in the request's arena and in the loop's metadata image, and are valid during one
+ *         callback. */
 #pragma once
 #include "broker/api/cluster.h"
 
@@ -12,11 +14,12 @@ struct new_leaders {
 };
 
 struct new_leader {
-    int32_t id; /* -1: this broker knows none */
+    int32_t id; /* the leader's broker id; -1 if this broker knows no leader */
     int32_t epoch;
 };
 
-/* The leader in the newest image. */
+/* Returns the partition's leader according to the newest metadata, and adds that broker to l->v. The id is -1
+ * if the leader is unknown, fenced, not on the request's listener, or this broker itself. */
 struct new_leader new_leaders_look_up(struct new_leaders *l, const struct uuid *topic_id, int32_t partition);
 
 /* Fills the field node_endpoints of a response. */

@@ -1,10 +1,11 @@
-/* What a loop keeps for DescribeShareGroupOffsets: its connections to the leaders, which know the partitions' end offsets. */
+/* The state that each loop keeps for DescribeShareGroupOffsets. To compute a share group's lag, the handler
+ * needs the partitions' end offsets, so the loop keeps connections to the partitions' leaders. */
 #pragma once
 #include "broker/peer/channel.h"
 
 struct share_lags {
     struct heap *heap;
-    struct channel *to_leaders; /* NULL once it has stopped */
+    struct channel *to_leaders; /* NULL after share_lags_stop() */
 };
 
 struct share_lags *share_lags_new(struct net_loop *net);

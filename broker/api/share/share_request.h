@@ -1,48 +1,63 @@
-/* What ShareFetch and ShareAcknowledge have in common. A ShareAcknowledge is a ShareFetch that fetches nothing.
+/* Runs a ShareFetch or a ShareAcknowledge request (KIP-932). A ShareAcknowledge is treated as a ShareFetch
+ * that fetches nothing. A request takes these steps:
  *
- *     use the session ─► begin an operation on each loop ─► take turns ─► settle and end the operations ─► (close the session) ─► respond
- *                        that owns some partitions      ▲     │
- *                                                       └─────┘ a loop offers records, or max.wait is over
+ * 1. It looks up and updates the member's share session.
+ * 2. It begins an operation (share_operation.h) on each serving loop that owns some of its partitions.
+ * 3. The loops acquire records one after the other, because all loops take from the request's one budget. If
+ *    the request waits for records, this step repeats when a loop has new records, or when max.wait is over.
+ * 4. It settles and ends the operations, closes the session if the request asks for that, and responds.
  *
- * The loops acquire records in turns, because all take from one budget. The first partition changes with each request, so that none starves.
- * Loop: the request's. Memory: the request's arena. */
+ * Each request begins with another partition, so that no partition starves.
+ *
+ * Loop:   the request's loop.
+ * Memory: from the request's arena. */
 #pragma once
 #include "broker/data/replica/scatter.h"
 #include "broker/services/share/leader/share_operation.h"
 #include "broker/services/share/leader/share_session.h"
 
 struct share_part {
-    struct scatter_item item; /* with an error if it was refused on the request's loop */
+    struct scatter_item item; /* has an error if the partition was refused on the request's loop */
     struct share_ticket ticket;
-    bool has_acks; /* valid or not */
+    /* True if the request has acknowledgements for this partition, whether they are valid or not. */
+    bool has_acks;
 };
 
 struct share_request {
-    /* Set by the handler, which zeroes the rest. */
+    /* The handler sets the fields from here to `fill_response`, and zeroes the others. */
     struct request *r;
-    struct share_session_call session; /* all arguments but `added`; `forgotten` in any order */
+    /* The arguments for the share session. The handler sets all but `added`, and may give `forgotten` in any
+     * order. */
+    struct share_session_call session;
     bool renews;
-    struct share_budget budget; /* no records: it fetches nothing */
-    struct acquisition terms;   /* batch_size and is_exact */
+    /* How much the request may fetch; with a budget of no records, it fetches nothing. */
+    struct share_budget budget;
+    struct acquisition terms; /* the handler sets only `batch_size` and `is_exact` */
     int32_t max_wait_ms;
-    void (*fill_response)(struct share_request *q); /* session.err is the error of the whole request */
+    /* Called at the end to fill the response. q->session.err is the error of the whole request. */
+    void (*fill_response)(struct share_request *q);
 
-    VECTOR(struct share_part *) parts; /* in fill_response(): sorted, each partition once */
+    /* When fill_response() runs, the parts are sorted, and each partition appears once. */
+    VECTOR(struct share_part *) parts;
 
     /* private */
     struct scatter *scatter;
-    VECTOR(struct loop_operation *) loops; /* in the order of their turns */
+    /* One for each serving loop, in the order in which the loops acquire records. */
+    VECTOR(struct loop_operation *) loops;
     int next_turn;
     struct timer timer;
-    bool is_away;     /* a call to another loop hasn't returned, or the operations are over */
-    bool may_wait;    /* for records */
-    bool is_last_try; /* these turns are the last */
+    /* True while a call to another loop is under way, and after the operations have ended. */
+    bool is_away;
+    bool may_wait;    /* true if the request may wait for records */
+    bool is_last_try; /* true during the last round in which the loops acquire records */
     atomic_bool is_abandoned;
 };
 
-/* The checks that precede all others. E_UNSUPPORTED_VERSION, E_INVALID_REQUEST, E_GROUP_AUTHORIZATION_FAILED */
+/* Makes the checks that come before all others in a request of a share group. Returns E_OK,
+ * E_UNSUPPORTED_VERSION, E_INVALID_REQUEST or E_GROUP_AUTHORIZATION_FAILED. */
 enum err share_request_check(const struct request *r, struct slice group_id, struct slice member_id);
-/* Adds a partition that the request names, and returns room for its n_acks acknowledgements. */
+/* Adds a partition that the request names. Returns an array for the partition's `n_acks` batches of
+ * acknowledgements, which the caller fills. */
 struct ack_batch *share_request_add(struct share_request *q, struct uuid topic_id, int32_t index,
                                     int32_t n_acks);
-void share_request_run(struct share_request *q); /* ends with the response */
+void share_request_run(struct share_request *q); /* Runs the request, and sends the response at the end. */

@@ -1,14 +1,19 @@
-/* The streams, tables, types and persistent queries of a service id, which all its prompts, pages and servers share through a topic.
+/* The catalog stores the declared streams, tables, types and persistent queries in a Kafka topic. All SQL
+ * prompts, web pages and SQL servers with the same service id share one catalog.
+ * An *image* is the catalog's contents in memory, as far as this process has read the topic. A *change* is a
+ * list of edits.
  *
- * Loop:   the thread of the cluster's handle.
- * Memory: an image is valid until the next call that takes an error.
- * Always: a change takes effect as a whole, and only on the image on which it was decided. */
+ * Loop:   the thread that uses the `struct sql_cluster`.
+ * Memory: an image is valid until the next call of a catalog function that takes a `struct sql_error`.
+ * Always: a change takes effect as a whole, and only if no other change has come since the image from which
+ *         the change was decided. */
 #pragma once
 #include "sql/running/definition.h"
 
 #define SQL_DEFAULT_SERVICE_ID "default_"
 
-/* What is private exists only in this process, and hides what the topic has under its name. */
+/* A stream or table in the catalog. A private entry exists only in this process, and hides an entry of the
+ * same name in the catalog's topic. */
 struct sql_stored_source {
     const struct sql_source *source;
     const char *text, *creator;
@@ -21,38 +26,41 @@ struct sql_stored_type {
 };
 struct sql_stored_query {
     const struct sql_definition *definition;
-    int64_t version; /* of the image in which its definition last changed */
+    int64_t version; /* the version of the catalog in which the query's definition last changed */
     bool is_paused, is_private;
 };
 struct sql_stored_queries {
     VECTOR(struct sql_stored_query);
 };
 struct sql_catalog_image {
-    int64_t version;    /* rises with each change of the topic */
-    int64_t unreadable; /* changes that this release has skipped */
+    int64_t version;    /* rises with each change that is stored in the catalog's topic */
+    int64_t unreadable; /* the number of changes that this release of weir couldn't read, and has skipped */
     VECTOR(struct sql_stored_source) sources;
-    struct sql_stored_queries queries; /* the oldest first, and private ones last */
+    struct sql_stored_queries queries; /* the oldest query comes first, and private queries come last */
     VECTOR(struct sql_stored_type) types;
 };
 
 bool sql_check_service_id(const char *service_id, struct sql_error *e);
 
 struct sql_catalog;
-/* It sends no request. The topic is created by the first change. */
+/* Creates the catalog object, without sending a request. The catalog's topic is created by the first
+ * change. */
 struct sql_catalog *sql_catalog_new(struct heap *heap, struct sql_cluster *cluster, const char *service_id);
-void sql_catalog_drop(struct sql_catalog *c);                         /* NULL is fine */
-bool sql_catalog_refresh(struct sql_catalog *c, struct sql_error *e); /* reads up to the topic's end */
+void sql_catalog_drop(struct sql_catalog *c); /* `c` may be NULL */
+/* Updates the image by reading the catalog's topic up to its end. */
+bool sql_catalog_refresh(struct sql_catalog *c, struct sql_error *e);
 const struct sql_catalog_image *sql_catalog_image(const struct sql_catalog *c);
 const char *sql_catalog_topic(const struct sql_catalog *c);
 
-/* These return NULL if there is none. */
+/* These three functions look up an entry of the image, and return NULL if there is no such entry. */
 const struct sql_stored_source *sql_catalog_find_source(const struct sql_catalog *c, const char *name);
 const struct sql_stored_type *sql_catalog_find_type(const struct sql_catalog *c, const char *name);
 const struct sql_stored_query *sql_catalog_find_query(const struct sql_catalog *c, const char *id);
 
+/* How much of the catalog one user's streams, tables, types and queries take up. */
 struct sql_catalog_share {
     size_t memory;
-    int inputs; /* of all its queries */
+    int inputs; /* the number of inputs of all the user's queries together */
 };
 struct sql_catalog_share sql_catalog_share_of(const struct sql_catalog *c, const char *creator);
 
@@ -68,11 +76,13 @@ struct sql_edit {
         SQL_EDIT_KINDS
     } kind;
     const char *name;
-    /* What the name means from now on. NULL: it is removed. */
+    /* The new meaning of `name`, in the field that belongs to `kind`. NULL removes the name from the
+     * catalog. */
     const struct sql_source *source;
     const struct sql_type *type;
     const struct sql_definition *definition;
-    const char *text, *creator; /* a definition has its own */
+    /* The statement's text and its user; unused for a query, whose definition has both. */
+    const char *text, *creator;
 };
 struct sql_edits {
     VECTOR(struct sql_edit);
@@ -80,9 +90,11 @@ struct sql_edits {
 
 enum sql_commit {
     SQL_COMMIT_DONE,
-    SQL_COMMIT_CONFLICT, /* another change came first, and the image has it now: decide again */
-    SQL_COMMIT_FAILED,   /* after a retriable error or an interruption, it may take effect nevertheless */
+    /* Another change came first, and is now in the image; the caller must decide its edits again. */
+    SQL_COMMIT_CONFLICT,
+    /* After a retriable error or an interruption, the change may take effect nevertheless. */
+    SQL_COMMIT_FAILED,
 };
-/* The edits may point into the image. */
+/* Writes the edits to the catalog's topic as one change. The edits may point into the catalog's image. */
 enum sql_commit sql_catalog_commit(struct sql_catalog *c, const struct sql_edits *edits, struct sql_error *e);
 bool sql_catalog_commit_privately(struct sql_catalog *c, const struct sql_edits *edits, struct sql_error *e);

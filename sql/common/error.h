@@ -1,16 +1,18 @@
-/* Why a statement has failed. Every function of this folder that takes a `struct sql_error` fills it when it returns false or NULL. */
+/* The error that says why a SQL statement has failed. Every function in sql/ that takes a `struct sql_error`
+ * fills that struct when it returns false or NULL. */
 #pragma once
 #include "base/mem.h"
 
 struct sql_error {
     char message[1024]; /* what is wrong, and what to do */
-    struct slice place; /* the part of the user's text that is wrong; null: no single place */
-    bool interrupted;   /* nothing is wrong: the user has ended the statement */
-    bool retriable;     /* the cluster is unavailable now, and the same statement may succeed later */
-    bool is_denied;     /* the user lacks a right */
+    /* The part of the user's SQL text that is wrong; null if no single part is to blame. */
+    struct slice place;
+    bool interrupted; /* nothing is wrong: the user has ended the statement */
+    bool retriable;   /* the cluster is unavailable now, and the same statement may succeed later */
+    bool is_denied;   /* the user lacks a permission */
 };
 
-/* These functions replace the error, and return false. */
+/* These three functions overwrite `e` with a new error, and always return false. */
 bool sql_fail(struct sql_error *e, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 bool sql_fail_at(struct sql_error *e, struct slice place, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));

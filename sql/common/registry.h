@@ -1,8 +1,10 @@
-/* All that SQL needs from a schema registry. Like cluster.h, it exists twice.
+/* The interface through which the SQL engine uses a schema registry. Like cluster.h, it has a real
+ * implementation, and one in memory for tests.
  *
- * Memory: a schema stays valid during the next of these calls on the same handle, and until the one after that. So a caller can hold two
- *         schemas: that of a record, and the reader's.
- * Errors: retriable if the registry is to blame. */
+ * Memory: a returned schema survives the next call of these functions on the same `struct sql_cluster`, and
+ *         becomes invalid at the call after that. So a caller can hold two schemas at once: the one that a
+ *         record was written with, and the reader's schema.
+ * Errors: an error is retriable if the registry is to blame. */
 #pragma once
 #include "schema/schema.h"
 #include "sql/common/cluster.h"
@@ -10,10 +12,10 @@
 struct sql_schema {
     int32_t id;
     enum schema_type type;
-    const struct schema *parsed; /* NULL: the registry has no such id or subject */
+    const struct schema *parsed; /* NULL if the registry has no such id or subject */
     bool has_rules;
 };
-/* These two are cached. */
+/* These two functions look up a schema by its id or its GUID, and cache the result. */
 bool sql_registry_by_id(struct sql_cluster *c, int32_t id, struct sql_schema *out, struct sql_error *e);
 bool sql_registry_by_guid(struct sql_cluster *c, struct uuid guid, struct sql_schema *out,
                           struct sql_error *e);
@@ -21,7 +23,7 @@ bool sql_registry_latest(struct sql_cluster *c, const char *subject, struct sql_
                          struct sql_error *e);
 bool sql_registry_add(struct sql_cluster *c, const char *subject, enum schema_type type, struct slice text,
                       struct sql_schema *out, struct sql_error *e);
-/* Makes a schema that the registry has a version of this subject too, with its references. */
+/* Registers the existing schema with this id, together with its references, as a version of `subject` too. */
 bool sql_registry_add_id(struct sql_cluster *c, const char *subject, int32_t id, struct sql_error *e);
-/* Softly; it may be gone already. */
+/* Soft-deletes the subject. Also succeeds if the subject doesn't exist. */
 bool sql_registry_delete(struct sql_cluster *c, const char *subject, struct sql_error *e);

@@ -2,5 +2,6 @@
 #pragma once
 #include "sql/common/error.h"
 
-/* Creates it and its parents, for this user alone, unless they exist. Fails if no file can be made in it. */
+/* Creates the directory and its parents unless they exist, with access for this user only. Fails if no file
+ * can be created in the directory. */
 bool sql_make_state_dir(const char *directory, struct sql_error *e);

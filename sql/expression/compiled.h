@@ -1,12 +1,15 @@
-/* What the files of this folder share. An expression is a tree of functions that compute a value from their operands. Each kind of node
- * has a rule, which checks the types of the operands, converts them, and chooses that function. The two stand side by side. */
+/* The internals of compiled SQL expressions, which the files of this folder share.
+ * A compiled expression is a tree. Each node has an *evaluator*: a C function that computes the node's value
+ * from its operands. Each kind of syntax node has a *rule*: a C function that checks the types of the
+ * operands, converts the operands, and chooses the evaluator. A rule and its evaluators are in the same file.
+ * *Work* is an estimate of CPU time, which is counted so that no expression runs for too long. */
 #pragma once
 #include "sql/expression/expression.h"
 
 /* ---- evaluation ---- */
 
 enum {
-    SQL_WORK_MAX = 1 << 30, /* of one evaluation; looking at a byte costs 1 */
+    SQL_WORK_MAX = 1 << 30, /* the most work that one evaluation may do; looking at one byte costs 1 */
     SQL_NODE_WORK = 32,
 };
 
@@ -16,29 +19,34 @@ struct sql_evaluation {
     struct sql_error *e;
     size_t work;
     bool has_reported, has_compared_null;
-    enum sql_ksql_rule waived; /* standard SQL applies in its place */
+    /* The rule of ksqlDB that this evaluation ignores, following standard SQL instead. */
+    enum sql_ksql_rule waived;
 };
 
 typedef bool sql_evaluator(const struct sql_expression *x, struct sql_evaluation *run, struct sql_value *out);
 
 struct sql_expression {
-    sql_evaluator *evaluate;       /* NULL: it reads `value`, or else the slot */
+    /* If NULL, the result is `*value`, or the row's value at `slot` if `value` is NULL too. */
+    sql_evaluator *evaluate;
     const struct sql_value *value; /* a constant, or a lambda's parameter */
     int slot;
     bool is_constant;
-    bool is_conversion; /* a cast that the user didn't write */
-    bool equates_times; /* an = or IN of a one-time query that has texts of times */
+    bool is_conversion; /* the node is an implicit cast, which the user didn't write */
+    /* The node is an =, <> or IN of a one-time query, and compares strings that hold timestamps. */
+    bool equates_times;
     const struct sql_type *type;
     const struct sql_expression **operands;
-    struct sql_value *values; /* room for those of the operands, or of a lambda's parameters */
+    struct sql_value *values; /* room for the values of the operands, or of a lambda's parameters */
     int n_operands;
     enum sql_node_kind kind;
     struct slice place;
     struct sql_context *context;
     const struct sql_call *call;
-    int field;          /* of -> */
-    size_t lambda_work; /* of running a body once */
-    size_t item_work;   /* of a cast, to find the fields of STRUCTs */
+    int field;          /* for the operator ->: the index of the STRUCT's field */
+    size_t lambda_work; /* the estimated cost of running the bodies of this call's lambdas once */
+    /* For a cast: the estimated cost, for each item of the value, of finding the fields of STRUCTs by
+     * name. */
+    size_t item_work;
 };
 
 static inline bool sql_compute(const struct sql_expression *x, struct sql_evaluation *run,
@@ -50,10 +58,10 @@ static inline bool sql_compute(const struct sql_expression *x, struct sql_evalua
     return true;
 }
 
-/* Fails if the evaluation has used up its time or its memory. */
+/* Adds `work` to the evaluation's cost. Fails if the evaluation has used up its time or its memory. */
 bool sql_spend(const struct sql_expression *x, struct sql_evaluation *run, size_t work);
 
-/* Computes x->values[i], and pays for looking at it. */
+/* Evaluates operand `i` into x->values[i], and adds the size of that value to the evaluation's cost. */
 static inline bool sql_compute_operand(const struct sql_expression *x, struct sql_evaluation *run, int i)
 {
     return sql_compute(x->operands[i], run, &x->values[i]) &&
@@ -75,16 +83,18 @@ static inline bool sql_give(struct sql_value *out, struct sql_value value)
     return true;
 }
 
-/* After a failure: reports it and gives NULL, if the query wants that. */
+/* Call it after a part of an expression has failed. If the query's context has a `report` callback, reports
+ * the error, sets *out to SQL's NULL, and returns true. Returns false if there is no such callback, or if the
+ * evaluation is out of time or memory. */
 bool sql_recover(struct sql_evaluation *run, struct sql_value *out);
 bool sql_spend_on_value(const struct sql_expression *x, struct sql_evaluation *run, size_t size);
-/* Makes a value of x's type from its items. */
+/* Builds an ARRAY, MAP or STRUCT of x's type from `n` items. */
 bool sql_make_collection(const struct sql_expression *x, struct sql_evaluation *run, struct sql_value *items,
                          int n, struct sql_value *out);
 
 /* ---- compilation ---- */
 
-enum { SQL_ITEMS_MAX = 4096 }; /* of SELECT and STRUCT() */
+enum { SQL_ITEMS_MAX = 4096 }; /* the most items in a SELECT list or in STRUCT() */
 
 struct sql_parameter {
     const char *name;
@@ -97,13 +107,16 @@ struct sql_compiler {
     struct sql_scope *scope;
     struct arena *arena;
     struct sql_error *e;
-    const struct sql_parameter *parameters; /* of the lambdas around the node */
-    /* The column of the latest path such as a->b[1]->c that ends in no STRUCT. */
+    /* The parameters of the lambdas that enclose the node being compiled. */
+    const struct sql_parameter *parameters;
+    /* The column at the start of the latest path, such as `a` in a->b[1]->c, if that path doesn't end in a
+     * STRUCT. The query takes only a single field of that column, and not the whole column. */
     const struct sql_node *picked;
-    size_t n_nodes; /* compiled so far */
+    size_t n_nodes; /* the number of nodes that are compiled so far */
 };
 
-/* It sets x->type, and how x is evaluated. The operands are compiled already, except those of a call. */
+/* A rule compiles one kind of syntax node: it sets x->type, and chooses how x is evaluated. The operands are
+ * compiled before the rule runs, except for the arguments of a function call. */
 typedef bool sql_rule(struct sql_compiler *c, const struct sql_node *node, struct sql_expression *x);
 sql_rule sql_rule_literal, sql_rule_cast;                                                   /* convert.c */
 sql_rule sql_rule_arithmetic;                                                               /* arithmetic.c */
@@ -115,39 +128,49 @@ sql_rule sql_rule_lambda_call;                                                  
 
 struct sql_expression *sql_expression_new(struct sql_context *c, enum sql_node_kind kind, struct slice place,
                                           int n_operands);
-/* Copies it. */
+/* Turns x into a constant with a copy of `value`. */
 void sql_set_constant(struct sql_expression *x, const struct sql_type *type, struct sql_value value);
 const struct sql_expression *sql_compile_node(struct sql_compiler *c, const struct sql_node *node);
 bool sql_check_type_size(struct sql_compiler *c, const struct sql_expression *x);
-/* Makes x a constant if its operands are constants, and that is cheap. False: its evaluation fails. */
+/* Constant folding: replaces x by its value, if all its operands are constants and the query hasn't spent too
+ * much time on folding. Returns false if evaluating x fails. */
 bool sql_fold(struct sql_expression *x, struct sql_error *e);
 
-/* Puts a cast around *x, unless it has that type. A constant that doesn't fit is an error at once. */
+/* Wraps *x in a cast to `type`, unless *x has that type already. If *x is a constant that doesn't fit the
+ * type, the function fails at once. */
 bool sql_convert(struct sql_compiler *c, const struct sql_expression **x, const struct sql_type *type);
-/* The same, but only if it widens to that kind. */
+/* Converts *x to `kind`, like sql_convert(), but fails unless the conversion is an implicit widening, such as
+ * INTEGER to BIGINT. */
 bool sql_require(struct sql_compiler *c, const struct sql_expression **x, enum sql_kind kind);
-/* The same, by the rules of sql_compile_as(). */
+/* Converts *x to `type`, like sql_convert(), but fails unless *x widens to the type or is a literal that
+ * converts to it. */
 bool sql_assign(struct sql_compiler *c, const struct sql_expression **x, const struct sql_type *type);
-/* sql_type_common(), until the query has spent too much time on that. */
+/* Returns the common type of x and y, as sql_type_common() does. Returns NULL once the query has spent too
+ * much time on finding common types. */
 const struct sql_type *sql_unite(struct sql_compiler *c, const struct sql_type *x, const struct sql_type *y);
-bool sql_check_typing_work(struct sql_compiler *c, struct slice place); /* fails if it has */
-/* Like sql_unite(), but the literals in x adapt to `type`: '1' to a number, 1 to a STRING. */
+/* Fails if the query has spent too much time on finding common types. */
+bool sql_check_typing_work(struct sql_compiler *c, struct slice place);
+/* Returns the common type of `type` and x, like sql_unite(). But the literals in x adapt to `type`: '1' may
+ * become a number, and 1 a STRING. */
 const struct sql_type *sql_widen(struct sql_compiler *c, const struct sql_type *type,
                                  const struct sql_expression *x);
-/* Says that x doesn't go with `type`, and what to do. */
+/* Fails with a message that says that x is incompatible with `type`, and what the user can do. */
 bool sql_fail_mixed(struct sql_compiler *c, const struct sql_type *type, const struct sql_expression *x);
 
 /* ---- names ---- */
 
-/* Finds the name that the user may have meant. Begin with just `name`. */
+/* The search for the name that a user may have meant by a misspelled `name`. Set only `name`, and call
+ * sql_suggest() for each candidate. */
 struct sql_suggestion {
     const char *name, *best;
     int distance;
 };
 void sql_suggest(struct sql_suggestion *s, const char *candidate);
-/* The index of the field that an SQL_NODE_FIELD names in `type`; -1: an error. */
+/* Returns the index of the field of the STRUCT `type` that an SQL_NODE_FIELD names. Returns -1 after an
+ * error. */
 int sql_find_field(struct arena *a, const struct sql_type *type, const struct sql_node *node,
                    struct sql_error *e);
-/* The field at the end of a path such as a->b[1]->c. Its type is NULL if the node is no such path. */
+/* Returns the field at the end of a path such as a->b[1]->c. The field's type is NULL if the node is no such
+ * path. */
 struct sql_field sql_resolve_path(const struct sql_scope *scope, const struct sql_node *node);
 bool sql_qualifier_fits(struct sql_name qualifier, const struct sql_scope_column *column);

@@ -1,15 +1,18 @@
-/* Prints a push query or a persistent query as Flink SQL, with its tables.
+/* Translates a push query or a persistent query into Flink SQL, including the definitions of the tables that
+ * the query uses.
  *
- * Always: it refuses all that tests/applications/test_flink.py hasn't compared on Flink. It prints no setting of the login. */
+ * Always: the translation refuses every construct whose results tests/applications/test_flink.py hasn't
+ *         compared with a real Flink. The output contains no login settings. */
 #pragma once
 #include "sql/flow/plan.h"
 
 struct sql_flink_query {
     const struct sql_plan *plan;
     const char *brokers;
-    const char *sink_topic; /* NULL: the rows go to the client */
+    const char *sink_topic; /* the topic for the query's results; NULL if the rows go to the client */
 };
 
-/* It samples the inputs, because Flink needs each field as the records spell it. The result lies in the plan's arena. */
+/* Returns the query as Flink SQL, allocated in the plan's arena. The function reads a sample of each input
+ * topic, because Flink needs each field's name exactly as the records spell it. */
 const char *sql_flink_print(struct sql_cluster *cluster, const struct sql_flink_query *query,
                             struct sql_error *e);

@@ -1,14 +1,20 @@
-/* The rows of a query's state: a cache in memory, over the SQLite table `state`, which is called the file here.
+/* Holds the state of a continuous query, such as its aggregates, as rows of key and value. The rows are
+ * cached in memory, on top of the SQLite table `state`, which is called *the file* here. The first byte of a
+ * key is the key's *space*, which groups the rows of one kind.
  *
- * A changed row has two places to go. sql_cache_send() gives it to the query's topic, at each commit; until then the row is *unsent*.
- * sql_cache_write() puts it into the file, seldom and in the order of the keys; until then the row is *unwritten*.
+ * A changed row must reach two places. At each commit, sql_cache_send() sends the row to the query's state
+ * topic; until then the row is *unsent*. Much less often, sql_cache_write() writes the changed rows to the
+ * file, in key order; until then the row is *unwritten*.
  *
- * Always: 1. An unsent or unwritten row is in memory. Any other row may be evicted.
+ * Always: 1. An unsent or unwritten row stays in memory. Any other row may be evicted.
  *         2. `checksum` is the sum of the hashes of all rows that aren't unsent.
- *         3. In a space that is complete, each row is in memory. So neither a new key nor a scan needs the file.
- * Memory: all caches of the process share one limit. Whenever they reach it, each gives up an eighth of its memory, at its next call.
- *         So the memory goes to the queries that need more. An entry is valid until the next call of these functions.
- * Errors: the first one stays. After it nothing is sent, written or found in the file, so callers needn't check each call. */
+ *         3. If a space is *complete*, all its rows are in memory. So neither a new key nor a scan needs the
+ *            file.
+ * Memory: all caches of the process share one limit. Whenever they reach the limit, each cache frees an
+ *         eighth of its memory, at its next call. So the memory moves to the queries that need more. An entry
+ *         is valid until the next call of these functions.
+ * Errors: the cache keeps its first error. After an error, nothing is sent, written or looked up in the file,
+ *         so callers needn't check each call. */
 #pragma once
 #include "sql/common/error.h"
 #include "sql/flow/order.h"
@@ -17,25 +23,31 @@
 #define SQL_STATE_SCHEMA "CREATE TABLE state(key BLOB PRIMARY KEY, value BLOB) WITHOUT ROWID"
 
 enum {
-    SQL_CACHE_BYTES_MIN = 256 << 10, /* each cache may have so much, whatever the limit is */
-    SQL_SPACES = 'z' - 'a' + 1,      /* the first byte of a key is its space */
+    /* Each cache may use this much memory, even if the process's limit is reached. */
+    SQL_CACHE_BYTES_MIN = 256 << 10,
+    /* The number of key spaces; a key's first byte, a lower-case letter, names its space. */
+    SQL_SPACES = 'z' - 'a' + 1,
 };
 
-/* Both are about the whole process. Any thread may call them. At first there is no limit. */
+/* These two functions set the memory limit for all caches of the process together, and return their total
+ * use. Any thread may call them. At first there is no limit. */
 void sql_caches_set_limit(size_t bytes);
 size_t sql_caches_used(void);
 
 struct sql_entry {
-    struct sql_entry *next; /* in its bucket */
+    struct sql_entry *next; /* the next entry in the same hash bucket */
     uint8_t *value;
-    uint32_t len; /* of the value; 0: there is no such row */
+    uint32_t len; /* the length of `value`; 0 means that no row with this key exists */
     uint32_t key_len, hash;
     bool is_unsent : 1, is_unwritten : 1;
-    /* Of an unsent row: the topic has it, or the file has had it. The topic must be able to bring any such file up to date. */
+    /* For a row whose change isn't sent yet: deleting the row must send a tombstone, because the state topic
+     * has the row, or the SQLite file once had it. Replaying the topic must bring any such older file up to
+     * date. */
     bool needs_tombstone : 1;
     bool may_be_in_file : 1;
-    bool is_pending : 1; /* `finish` is still to see it */
-    bool is_used : 1;    /* again, since eviction last came by */
+    /* sql_cache_defer() has queued this entry, and the cache's `finish` callback hasn't seen it yet. */
+    bool is_pending : 1;
+    bool is_used : 1; /* the entry was used again since the eviction last looked at it */
     uint8_t key[];
 };
 
@@ -46,23 +58,28 @@ static inline struct slice sql_entry_key(const struct sql_entry *entry)
 
 struct sql_cached_space {
     bool is_complete;
-    bool has_order;             /* a complete space gets one at its first scan */
-    struct sql_key_order order; /* of the entries that have a value */
+    /* `order` is built; a space whose rows are all in memory builds it at the first scan. */
+    bool has_order;
+    struct sql_key_order order; /* the space's entries that have a value, sorted by key */
     struct sql_entries unwritten;
-    int n_fleeting; /* of those, about so many were deleted before the file got them */
+    /* Roughly how many of the `unwritten` entries were deleted before they ever reached the file. */
+    int n_fleeting;
 };
 
 struct sql_cache {
-    /* Gets each unsent row. A null value means that the row is deleted. NULL: there is no topic. */
+    /* Sends one changed row to the query's state topic. A null value means that the row is deleted. The
+     * callback is NULL if the query has no state topic. */
     bool (*send)(struct sql_cache *c, struct slice key, struct slice value, struct sql_error *e);
-    /* See sql_cache_defer(). It may touch only the bytes of that entry. */
+    /* Is called for each entry that sql_cache_defer() has queued. The callback may change only the bytes of
+     * that entry. */
     void (*finish)(void *user, struct sql_entry *entry);
     void *user;
 
     bool has_failed;
     struct sql_error error;
     uint64_t checksum;
-    bool has_spilled; /* eviction has written all rows to the file; the caller may clear it */
+    /* Set when eviction had to write all changed rows to the file; the caller may clear the flag. */
+    bool has_spilled;
 
     /* ---- cache.c's own ---- */
     struct heap *root, *heap;
@@ -70,35 +87,45 @@ struct sql_cache {
     sqlite3_stmt *select, *seek, *replace, *remove;
     struct sql_entry **buckets;
     size_t n_buckets, n_entries, hand;
-    struct sql_entry *absent; /* of the last sql_cache_get(), if it needn't be kept unless it is set */
+    /* The empty entry that the last sql_cache_get() made for a missing key; it is freed unless the caller
+     * sets a value. */
+    struct sql_entry *absent;
     struct sql_entries unsent, pending;
     struct sql_cached_space spaces[SQL_SPACES];
 };
 
-/* Order: open, any number of sql_cache_restore(), load, and then the others. The database must have the table. */
+/* Opens the cache on a database that already has the table `state`. Then call sql_cache_restore() any number
+ * of times, then sql_cache_load(), and only then the other functions. */
 void sql_cache_open(struct sql_cache *c, sqlite3 *db, uint64_t seed);
-/* Takes a row from the topic. An empty value deletes the row. */
+/* Applies a row that was read from the state topic. An empty value deletes the row. */
 void sql_cache_restore(struct sql_cache *c, struct slice key, struct slice value);
-/* Reads the whole file, for the checksum, and keeps the rows that fit into free memory. False: the file has rows that we can't have
- * written, or it can't be read. */
+/* Reads the whole SQLite file to compute the checksum, and caches the rows that fit into free memory. Returns
+ * false if the file can't be read, or has rows that weir can't have written. */
 bool sql_cache_load(struct sql_cache *c);
-void sql_cache_close(struct sql_cache *c); /* writes nothing; a zeroed or closed cache is fine */
-bool sql_cache_check(const struct sql_cache *c, struct sql_error *e); /* returns the first error */
+/* Frees the cache without writing anything. The cache may be zeroed or closed already. */
+void sql_cache_close(struct sql_cache *c);
+/* Returns false, and fills `e` with the cache's first error, if the cache has failed. */
+bool sql_cache_check(const struct sql_cache *c, struct sql_error *e);
 
-struct sql_entry *sql_cache_get(struct sql_cache *c, struct slice key); /* never NULL */
-/* An empty value deletes the row. */
+/* Never returns NULL: for a missing key, the entry's `len` is 0. */
+struct sql_entry *sql_cache_get(struct sql_cache *c, struct slice key);
+/* Sets the value of an entry's row. An empty value deletes the row. */
 void sql_cache_set(struct sql_cache *c, struct sql_entry *entry, struct slice value);
 void sql_cache_put(struct sql_cache *c, struct slice key, struct slice value);
-/* Moves `cursor` to the next key, if that shares its first `prefix` bytes, and copies the row's value into the arena. */
+/* Moves `cursor` to the next greater key, and copies that row's value into the arena. Returns false if no
+ * further key shares the cursor's first `prefix` bytes. */
 bool sql_cache_next(struct sql_cache *c, struct bytes *cursor, size_t prefix, struct arena *a,
                     struct slice *value);
 
-/* Has `finish` see an entry that was just set: once, before the row is sent or written, or at the next sql_cache_release(). */
+/* Queues an entry that was just set for the cache's `finish` callback. The callback sees the entry once:
+ * before the row is sent or written, or at the next sql_cache_release(). */
 void sql_cache_defer(struct sql_cache *c, struct sql_entry *entry);
 void sql_cache_release(struct sql_cache *c);
 int sql_cache_count_pending(const struct sql_cache *c);
 
 bool sql_cache_has_unsent(const struct sql_cache *c);
-void sql_cache_send(struct sql_cache *c); /* an idle query calls it too, so that it gives up memory */
+/* Sends the changed rows to the state topic. An idle query must call it too, so that its cache frees memory
+ * for other queries. */
+void sql_cache_send(struct sql_cache *c);
 void sql_cache_write(struct sql_cache *c);
 size_t sql_cache_count_unwritten(const struct sql_cache *c);

@@ -1,10 +1,15 @@
-/* The stream time of a window or of a join of streams.
+/* Tracks the stream time of a windowed aggregation or of a join of two streams. Stream time advances with the
+ * records' timestamps, and decides when windows close and which rows are late.
  *
- * 1. Each partition has its own time, as a task of Kafka Streams has: the newest timestamp that has come from it.
- * 2. `closed_ms` is the time of the slowest partition. It closes windows and frees state, and never goes back.
- * 3. A partition that has had no row for SQL_IDLE_MS counts as only that far behind the real time. So it keeps nothing open for long,
- *    and yet a partition with dates in the future closes nothing for it.
- * 4. No time passes the real time. A timestamp that is more than a day ahead of that moves no time at all. */
+ * 1. Each partition has its own time, like a task of Kafka Streams: the newest timestamp that has come from
+ *    that partition.
+ * 2. `closed_ms` is the time of the slowest partition. `closed_ms` closes windows and frees state, and never
+ *    goes back.
+ * 3. A partition that has had no row for SQL_IDLE_MS counts as being only SQL_IDLE_MS behind the wall clock.
+ *    So an idle partition keeps no window open for long. Yet another partition, whose timestamps lie in the
+ *    future, can't close the idle partition's windows early.
+ * 4. No stream time passes the wall clock. A timestamp that is more than a day ahead of the wall clock
+ *    doesn't advance any time. */
 #pragma once
 #include "sql/flow/state.h"
 
@@ -12,13 +17,13 @@ enum { SQL_IDLE_MS = 10 * 1000 };
 
 struct sql_partition_time {
     int64_t newest_ms;
-    int64_t arrival_ms; /* the real time of its last row */
+    int64_t arrival_ms; /* the wall-clock time at which the partition's last row arrived */
 };
 struct sql_clock {
     int64_t closed_ms;
-    int64_t newest_ms[2]; /* of each side of a join */
+    int64_t newest_ms[2]; /* the newest timestamp on each side of a join */
 
-    struct sql_state *state; /* NULL: the flow doesn't need this clock */
+    struct sql_state *state; /* NULL if the query doesn't need this clock */
     uint8_t key[SQL_PREFIX_BYTES];
     VECTOR(struct sql_partition_time) partitions;
     int64_t arrival_ms;
@@ -26,11 +31,13 @@ struct sql_clock {
 };
 
 void sql_clock_load(struct sql_clock *c, struct sql_state *s, enum sql_space space, int join);
-/* Returns the time by which this row is late or not. */
+/* Advances the clock with a row's timestamp. Returns the stream time against which the caller decides whether
+ * that row is late. */
 int64_t sql_clock_observe(struct sql_clock *c, int32_t partition, int side, int64_t timestamp);
 
-/* These functions do nothing for a clock that isn't loaded. */
+/* These four functions do nothing for a clock on which sql_clock_load() wasn't called. */
 void sql_clock_expect(struct sql_clock *c, int32_t partitions);
-void sql_clock_advance(struct sql_clock *c); /* notices idle partitions */
+/* Recomputes `closed_ms`, taking into account the partitions that have become idle. */
+void sql_clock_advance(struct sql_clock *c);
 void sql_clock_save(struct sql_clock *c);
 void sql_clock_drop(struct sql_clock *c);

@@ -1,11 +1,15 @@
-/* Runs a plan: rows go in, and changes of the result come out. It knows no cluster.
+/* A *flow* executes the plan of a push query or a persistent query, like a topology of Kafka Streams: input
+ * rows go in, and changes of the result come out. A flow never talks to the cluster.
  *
- * State:  the rows of a cache (cache.h). Keys that begin with '#' are the caller's.
- * Work:   one row can cause millions of results, and so can a window that closes. The flow does such work in steps, and the caller may
- *         pause it between any two. The flow then has *unfinished work*, which is part of its state. It takes no row until
+ * State:  the flow keeps its state as rows of a cache (cache.h). Keys that begin with '#' are reserved for
+ *         the flow's caller.
+ * Work:   one input row can cause millions of results, and so can a window that closes. The flow does such
+ *         work in steps, and the caller may pause the flow between any two steps. A paused flow has
+ *         *unfinished work*, which is part of its state. The flow accepts no further row until
  *         sql_flow_resume() has finished that work.
- * Always: after sql_flow_flush() the cache has sent all state, so a new flow of the same plan continues exactly. No row can stop a flow: it
- *         fails only if SQLite or a callback does, and must then be dropped, with its cache. */
+ * Always: after sql_flow_flush(), the cache has sent all state, so a new flow with the same plan continues
+ *         exactly there. No input row can make a flow fail. A flow fails only if SQLite or a callback fails,
+ *         and must then be dropped, together with its cache. */
 #pragma once
 #include "sql/flow/cache.h"
 #include "sql/flow/plan.h"
@@ -13,41 +17,54 @@
 
 struct sql_flow_output {
     bool (*change)(struct sql_flow_output *o, const struct sql_change *change, struct sql_error *e);
-    /* An expression has failed. As in ksqlDB, a column is then NULL, and a condition or a term of GROUP BY drops the row. */
+    /* Is called when an expression has failed. As in ksqlDB, a failed column becomes NULL, and a failed
+     * condition or GROUP BY term drops the row. */
     void (*problem)(struct sql_flow_output *o, const struct sql_error *why);
-    void (*late)(struct sql_flow_output *o); /* a row came after the grace period */
-    bool wants_every_change; /* otherwise the changes of a group between two flushes may come as one */
-    /* Comes before each step that can be slow, because one row can cause millions of them. NULL: the flow always goes on. */
+    void (*late)(struct sql_flow_output *o); /* is called when a row has come after the grace period */
+    /* If false, several changes of one group between two flushes may be combined into one change. */
+    bool wants_every_change;
+    /* Is called before each step that can be slow, because one row can cause millions of steps. Returning
+     * false aborts the flow. May be NULL. */
     bool (*goes_on)(struct sql_flow_output *o, struct sql_error *e);
-    /* Comes between two steps of work. NULL: the flow never pauses. */
+    /* Is called between two steps of work. Returning true pauses the flow. If the callback is NULL, the flow
+     * never pauses. */
     bool (*should_pause)(struct sql_flow_output *o);
-    /* Adds what the caller must know about the current row after a restart. The flow stores it with unfinished work. NULL: nothing. */
+    /* Appends to `out` what the caller will need to know about the current input row after a restart. The
+     * flow stores these bytes with its unfinished work. May be NULL. */
     void (*pack_cause)(struct sql_flow_output *o, struct bytes *out);
-    /* With this clock, the flow combines only as many groups as a flush can emit in about a second. NULL: any number. */
+    /* An optional clock. With it, the flow holds back the changes of only as many groups as one flush can
+     * emit in about a second. If NULL, there is no such limit. */
     int64_t (*monotonic_ms)(struct sql_flow_output *o);
-    bool is_cautious; /* it combines only a few groups, however fast earlier ones were */
+    /* The flow holds back the changes of only a few groups, however quickly earlier groups were emitted. */
+    bool is_cautious;
 };
 
 struct sql_flow;
 struct sql_flow *sql_flow_new(const struct sql_plan *plan, struct sql_cache *rows,
                               struct sql_flow_output *output, struct sql_error *e);
-void sql_flow_drop(struct sql_flow *f); /* NULL is fine */
+void sql_flow_drop(struct sql_flow *f); /* `f` may be NULL */
 
 struct sql_arrival {
     int input;
     const struct sql_value *row; /* from sql_decode() */
     bool is_tombstone, has_no_key;
 };
-/* The caller resets the context's scratch arena between two calls. But while the flow has unfinished work, that arena and the row must stay. */
+/* Processes one input row. The caller resets the context's scratch arena between two calls. But while the
+ * flow has unfinished work (sql_flow_has_work()), that arena and the row must stay valid. */
 bool sql_flow_push(struct sql_flow *f, const struct sql_arrival *arrival, struct sql_error *e);
-/* Unless the flow has unfinished work, it first closes the windows of idle partitions. That may leave unfinished work. */
+/* Emits the changes that were held back, and has the cache send all changed state. Unless the flow has
+ * unfinished work, the function first closes the windows that only idle partitions kept open. Closing them
+ * may leave unfinished work. */
 bool sql_flow_flush(struct sql_flow *f, struct sql_error *e);
 
 bool sql_flow_has_work(const struct sql_flow *f);
-bool sql_flow_resume(struct sql_flow *f, struct sql_error *e); /* does at least one step */
-/* What `pack_cause` has given for the unfinished work that a new flow has found. The bytes last as long as the flow. */
+/* Continues the flow's unfinished work, for at least one step. */
+bool sql_flow_resume(struct sql_flow *f, struct sql_error *e);
+/* For a new flow that has found unfinished work in its state: returns the bytes that the `pack_cause`
+ * callback stored with that work. The bytes last as long as the flow. */
 struct slice sql_flow_stored_cause(const struct sql_flow *f);
 
-/* Says that a stream has this many partitions. Windows then also wait for those that haven't had a row yet. They wait until a partition
- * has been idle by the context's `now_ms`, so flush now and then even if nothing arrives. */
+/* Tells the flow how many partitions its input stream has. Windows then also stay open for partitions that
+ * haven't had a row yet, until those partitions count as idle by the context's `now_ms`. So call
+ * sql_flow_flush() now and then, even if no rows arrive. */
 void sql_flow_expect_partitions(struct sql_flow *f, int32_t partitions);

@@ -1,20 +1,25 @@
-/* What the operators of a flow share. Each passes a `struct sql_change` with a whole row to the next one.
+/* What the operators of a continuous query (joins, grouping, projection) share. Each operator passes a
+ * `struct sql_change`, with a whole row, to the next operator.
  *
- * Always: a tombstone's row has its key. No change has the row that it replaces: an operator that needs that has stored its part of it.
- *         So what is taken back is what was added, even if an expression would now give another value.
- *         A loop whose length depends on the data is a job (work.h). So passing a change on is the last thing that an operator does with it:
- *         the next operator may only have added a job. */
+ * Always: - A tombstone's row has the key's columns.
+ *         - A change doesn't carry the old row that it replaces. An operator that needs the old row has
+ *           stored its own part of that row. So an operator retracts exactly what it once added, even if an
+ *           expression would now give another value.
+ *         - A loop whose length depends on the data runs as a job (work.h). So passing a change on must be
+ *           the last thing that an operator does with the change: the next operator may only have queued a
+ *           job for it. */
 #pragma once
 #include "sql/flow/clock.h"
 #include "sql/flow/flow.h"
 #include "sql/flow/steps.h"
 #include "sql/flow/work.h"
 
-/* A space whose keys begin with a time. */
+/* The rows of one key space (state.h) whose keys begin with a timestamp, so that they can be expired in the
+ * order of time. */
 struct sql_timeline {
     enum sql_space space;
     int join;
-    int64_t first_ms; /* no row is earlier */
+    int64_t first_ms; /* no row of the timeline has an earlier timestamp */
 };
 
 struct sql_join_times {
@@ -29,50 +34,55 @@ struct sql_flow {
     struct sql_flow_output *output;
     struct sql_state state;
     struct sql_work work;
-    int32_t partition; /* of the last arrival */
+    int32_t partition; /* the partition of the latest input row */
     int64_t sequence, saved_sequence;
-    int64_t fan_out; /* the matches and changes of windows that the current row has caused */
+    int64_t fan_out; /* how many join matches and changes of windows the current input row has caused */
 
     struct sql_join_times joins[SQL_INPUTS_MAX];
-    struct sql_clock clock; /* of the grouping */
+    struct sql_clock clock; /* the stream time of GROUP BY's windows */
     struct sql_timeline windows;
 
-    struct bytes key, value; /* any operator overwrites them */
+    struct bytes key, value; /* scratch buffers, which any operator may overwrite */
     struct sql_value *result;
-    struct bytes terms, aggregate; /* the grouping's own, as are the following */
+    struct bytes terms, aggregate; /* only group.c uses these buffers, and all fields below */
     struct sql_value *arguments, *group_row;
     struct arena group_scratch;
-    struct bytes refusals; /* the numbers of the aggregates that have left out the latest row */
-    int64_t pending_from_ms, pending_to_ms; /* the times of the rows whose changes are still to be emitted */
+    struct bytes refusals; /* the indexes of the aggregates that have left out the latest row */
+    /* The range of timestamps of the rows whose changes are still to be emitted. */
+    int64_t pending_from_ms, pending_to_ms;
     int64_t pending_max;
 };
 
 /* flow.c */
-/* To that join's left side, or past the last. */
+/* Passes a change to the left side of join number `join`. If there is no such join, the change goes on to
+ * WHERE and the steps after it. */
 void sql_flow_forward(struct sql_flow *f, int join, const struct sql_change *c);
-void sql_flow_emit(struct sql_flow *f, const struct sql_change *c); /* through SELECT to the output */
-bool sql_flow_goes_on(struct sql_flow *f); /* false: it has failed, or is interrupted */
+/* Computes the SELECT list for a change, and passes the result to the flow's output. */
+void sql_flow_emit(struct sql_flow *f, const struct sql_change *c);
+bool sql_flow_goes_on(struct sql_flow *f); /* Returns false if the flow has failed or is interrupted. */
 bool sql_flow_should_pause(struct sql_flow *f);
 void sql_flow_report(struct sql_flow *f, struct slice place, const char *problem);
-/* A copy; NULL: a row of NULLs. */
+/* Returns a new row that is a copy of `from`. If `from` is NULL, all values of the new row are SQL's NULL. */
 struct sql_value *sql_flow_new_row(struct sql_flow *f, const struct sql_value *from);
 void sql_flow_pack_slots(struct bytes *out, const struct sql_slots *slots, const struct sql_value *row);
-/* As a part of a key. */
+/* Appends the change's window to `out`, as a part of a key in the state. */
 void sql_flow_pack_window(const struct sql_flow *f, struct bytes *out, const struct sql_change *c);
-/* These three report a problem when they return false. */
+/* When one of these three functions returns false, it has reported the problem to the flow's output. */
 bool sql_flow_evaluate(struct sql_flow *f, const struct sql_expression *x, const struct sql_value *row,
                        struct sql_value *out);
 bool sql_flow_check_size(struct sql_flow *f, size_t stored_bytes);
 bool sql_flow_check_time(struct sql_flow *f, int64_t timestamp);
-/* NULL holds. */
+/* Returns true if the condition is TRUE for the row, or if `condition` is a NULL pointer. */
 bool sql_flow_holds(struct sql_flow *f, const struct sql_expression *condition, const struct sql_value *row);
 
 void sql_timeline_put(struct sql_flow *f, struct sql_timeline *t, int64_t time, struct slice rest,
                       struct slice value);
-/* Adds a job of that kind, if the timeline may have rows before that time. */
+/* Queues a job of this kind to expire the timeline's rows that are older than `before`, if there may be
+ * any. */
 void sql_timeline_expire(struct sql_flow *f, const struct sql_timeline *t, int64_t before,
                          enum sql_job_kind kind);
-/* For a step of that job: deletes the next such row, whose key is then the job's cursor. `rest` is the part of the key after the time. */
+/* For one step of a job that sql_timeline_expire() has queued: deletes the next expired row, and moves the
+ * job's cursor to that row's key. *rest gets the part of the key after the timestamp. */
 bool sql_timeline_take(struct sql_flow *f, struct sql_timeline *t, struct sql_job *job, struct slice *rest,
                        struct slice *value);
 sql_step_fn sql_flow_step_clocks, sql_flow_step_table_functions;

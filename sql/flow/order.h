@@ -1,6 +1,7 @@
-/* Entries of a cache (cache.h), in the order of their keys. A zeroed order is empty.
+/* A sorted index of the entries of a cache (cache.h), for scans in the order of the keys. The index is a list
+ * of sorted chunks. A zeroed index is empty.
  *
- * Always: no chunk is empty or overfull, and each key of a chunk is less than each key of the next. */
+ * Always: no chunk is empty or overfull, and each key of a chunk is less than each key of the next chunk. */
 #pragma once
 #include "base/containers/vector.h"
 
@@ -14,9 +15,10 @@ struct sql_key_order {
 
 void sql_entries_sort(struct sql_entries *entries);
 
-/* An entry that is added mustn't be in the order, and one that is removed must be. */
+/* These two functions add and remove an entry. An entry to add must not be in the index yet, and an entry to
+ * remove must be in it. */
 void sql_key_order_add(struct sql_key_order *o, struct heap *heap, struct sql_entry *entry);
 void sql_key_order_remove(struct sql_key_order *o, struct heap *heap, struct sql_entry *entry);
-/* Returns the first entry with a greater key, or NULL. */
+/* Returns the first entry whose key is greater than `key`, or NULL. */
 struct sql_entry *sql_key_order_next(const struct sql_key_order *o, struct slice key);
 void sql_key_order_drop(struct sql_key_order *o, struct heap *heap);

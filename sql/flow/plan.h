@@ -1,6 +1,7 @@
-/* Plans a push query or a persistent query, or refuses it. It is pure.
+/* Turns the SELECT of a push query or a persistent query into a plan that flow.h can execute, or refuses the
+ * query with an error. The planner itself does no I/O.
  *
- * Memory: the plan lies in the context's arena. */
+ * Memory: the plan is allocated in the arena of the `struct sql_context`. */
 #pragma once
 #include "sql/formats/source.h"
 #include "sql/types/output.h"
@@ -9,17 +10,22 @@ enum sql_purpose { SQL_FOR_CLIENT, SQL_FOR_TOPIC };
 
 struct sql_input {
     const struct sql_source *source;
-    const bool *is_used; /* for its decoder, like `demands` */
+    /* For each slot of the source's row, whether the query reads it; the input's decoder takes this array and
+     * `demands`. */
+    const bool *is_used;
     const struct sql_demand *demands;
 };
 struct sql_plan {
     struct sql_context *context;
     const struct sql_select *select;
     VECTOR(struct sql_input) inputs; /* in the order of FROM */
-    /* As sql_source_derive() takes it. For a topic the key's columns come first; for a client the order is that of SELECT. */
+    /* Describes the query's result, in the form that sql_source_derive() takes. If the result goes to a
+     * topic, the key's columns come first. If it goes to a client, the columns have the order of SELECT. */
     struct sql_source result;
-    VECTOR(struct sql_result_column) shown; /* the same columns, for a client */
-    /* Two plans with the same text here can continue each other's state. It is stored, so it must not change between releases. */
+    /* The columns of `result`, in the form in which a client gets them. */
+    VECTOR(struct sql_result_column) shown;
+    /* A text that describes the layout of the query's state. Two plans with the same text can continue each
+     * other's state. The text is stored, so it must not change between releases. */
     const char *state_layout;
     const struct sql_steps *steps;
 };
@@ -27,7 +33,9 @@ struct sql_plan {
 const struct sql_plan *sql_plan_query(struct sql_context *context, const struct sql_select *select,
                                       struct sql_resolver *resolver, enum sql_purpose purpose,
                                       struct sql_error *e);
-const char *sql_plan_explain(struct arena *a, const struct sql_plan *plan); /* its steps, as lines of text */
+/* Returns the plan's steps as lines of text. */
+const char *sql_plan_explain(struct arena *a, const struct sql_plan *plan);
 
-/* How long after its start a window of this result may still change, which its topic must outlast. 0: the result is no table with windows. */
+/* Returns how long after its start a window of this result may still change. The result's topic must retain
+ * records for longer than that. Returns 0 if the result isn't a windowed table. */
 int64_t sql_window_lifetime_ms(const struct sql_source *result, const struct sql_select *select);

@@ -1,12 +1,13 @@
-/* What the parts of the planner share while they work on one query. */
+/* What the files of the planner for push queries and persistent queries share while they plan one query. */
 #pragma once
 #include "sql/flow/steps.h"
 
-/* A column of the key that rows have after the steps that are planned so far. */
+/* One column of the rows' key, as the key is after the steps that have been planned so far. */
 struct sql_key_column {
     int slot;
     const struct sql_type *type;
-    struct sql_nodes names; /* the expressions that select it, the preferred one first */
+    /* The expressions with which SELECT can name this key column, the preferred one first. */
+    struct sql_nodes names;
 };
 
 struct sql_planner {
@@ -15,9 +16,10 @@ struct sql_planner {
     const struct sql_select *select;
     struct sql_plan *plan;
     struct sql_steps *steps;
-    /* Of ON, WHERE, the new keys, and the arguments of aggregates and table functions. */
+    /* The columns that ON, WHERE, the new keys, and the arguments of aggregates and table functions may
+     * name. */
     struct sql_scope inputs;
-    struct sql_scope results; /* of SELECT and HAVING */
+    struct sql_scope results; /* the columns that SELECT and HAVING may name */
     VECTOR(struct sql_key_column) key;
     struct sql_nodes joined_on; /* the expressions that the joins have made equal to the key */
 };
@@ -27,11 +29,11 @@ int sql_planner_add_slot(struct sql_planner *p, const struct sql_type *type);
 void sql_planner_add_key(struct sql_planner *p, int slot, const struct sql_type *type,
                          const struct sql_node *name);
 struct sql_slots sql_planner_key_slots(const struct sql_planner *p);
-/* In rising order. */
+/* Returns the slots of the row that the expression reads, in rising order. */
 struct sql_slots sql_planner_slots_read(const struct sql_planner *p, const struct sql_expression *x);
 const struct sql_node *sql_planner_column(const struct sql_planner *p, const char *qualifier,
                                           const char *name);
-/* Or -1. */
+/* Returns the index of the expression in `nodes` that equals `node`, or -1. */
 int sql_planner_find(const struct sql_planner *p, const struct sql_nodes *nodes, const struct sql_node *node);
 int sql_plan_input_of(const struct sql_plan *plan, int slot);
 int64_t sql_default_grace_ms(int64_t window_ms);

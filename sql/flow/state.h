@@ -1,42 +1,58 @@
-/* What the rows of a flow's state mean, and how to read them. cache.h keeps the rows.
+/* Defines the keys and values in which a continuous query stores its state, and has the functions that read
+ * them. cache.h keeps these rows. A *space* is the set of rows of one kind, such as the groups of GROUP BY.
  *
- * Format: version 1; describe.c has that number. A key begins with the letter of its space and a byte with the number of its join, or 0.
- *         A number has 8 bytes, big-endian. Keys and columns are as sql_value_pack() writes them. */
+ * Format: version 1; describe.c has that number. A key begins with the letter of its space, and one byte with
+ *         the number of its join (0 outside joins). A number has 8 bytes, big-endian. SQL values are encoded
+ *         by sql_value_pack(). */
 #pragma once
 #include "base/libc.h"
 #include "sql/flow/cache.h"
 #include "sql/functions/function.h"
 
-/* The comments give the rest of the key, and the value. A mark is the byte 1. */
+/* The kinds of rows in a query's state. Each comment says what follows the two-byte prefix in a row's key,
+ * and what the row's value is. A *mark* is the single byte 1. Parts in brackets are optional. */
 enum sql_space {
-    SQL_SPACE_SEQUENCE = 'n',    /* nothing: the number of rows that were aggregated or stored by time */
-    SQL_SPACE_GROUP_CLOCK = 't', /* nothing: see clock.c */
-    SQL_SPACE_JOIN_CLOCK = 'j',  /* the same */
-    SQL_SPACE_SHOWN = 'k',       /* a table's key: a mark, if the result has its row */
-    SQL_SPACE_GROUP = 'g', /* [the window's start], the terms, [the session's end and start]: see group.c */
-    SQL_SPACE_SESSION_END = 'e', /* a session's end, its whole key: a mark */
-    SQL_SPACE_CONTRIBUTION =
-        'c',               /* a table's key: the terms and the arguments with which its row was aggregated */
-    SQL_SPACE_LEFT = 'l',  /* the key, [a stream's timestamp and sequence]: see join.c */
-    SQL_SPACE_RIGHT = 'r', /* the same */
-    SQL_SPACE_LEFT_TIME = 'a',  /* the timestamp of a stream's row, its whole key: a mark */
-    SQL_SPACE_RIGHT_TIME = 'b', /* the same */
-    SQL_SPACE_UNMATCHED =
-        'u', /* the last timestamp that a row's partner could have, the row's whole key: a mark */
-    SQL_SPACE_REFERENCE = 'f', /* a value of ON, the whole key of a table's row that has it: a mark */
-    SQL_SPACE_WORK = 'w',      /* the number of a piece: see work.c */
+    /* No further key. Value: the number of rows that were aggregated or stored by time. */
+    SQL_SPACE_SEQUENCE = 'n',
+    SQL_SPACE_GROUP_CLOCK = 't', /* No further key. Value: the stream time of GROUP BY; see clock.c */
+    SQL_SPACE_JOIN_CLOCK = 'j',  /* No further key. Value: the stream time of a join; see clock.c */
+    /* Key: a table's key. Value: a mark, if the query's result has a row for that key. */
+    SQL_SPACE_SHOWN = 'k',
+    /* Key: [the window's start], the GROUP BY terms, [the session's end and start]. Value: see group.c. */
+    SQL_SPACE_GROUP = 'g',
+    SQL_SPACE_SESSION_END = 'e', /* Key: a session's end, and the session's whole key. Value: a mark */
+    /* Key: a table's key. Value: the GROUP BY terms and the arguments with which that key's row was
+     * aggregated. */
+    SQL_SPACE_CONTRIBUTION = 'c',
+    /* A join's left rows. Key: the row's key, [a stream's timestamp and sequence number]. Value: see
+     * join.c. */
+    SQL_SPACE_LEFT = 'l',
+    SQL_SPACE_RIGHT = 'r', /* a join's right rows, in the form of SQL_SPACE_LEFT */
+    /* Key: the timestamp of a left stream's row, and that row's whole key. Value: a mark. */
+    SQL_SPACE_LEFT_TIME = 'a',
+    SQL_SPACE_RIGHT_TIME = 'b', /* as SQL_SPACE_LEFT_TIME, for the right stream */
+    /* Key: the last timestamp that a row's join partner could have, and the row's whole key. Value: a
+     * mark. */
+    SQL_SPACE_UNMATCHED = 'u',
+    /* Key: a value of the ON expression, and the whole key of a table's row with that value. Value: a
+     * mark. */
+    SQL_SPACE_REFERENCE = 'f',
+    /* Key: the number of a piece of the stored unfinished work. Value: see work.c. */
+    SQL_SPACE_WORK = 'w',
 };
 enum { SQL_PREFIX_BYTES = 2, SQL_NUMBER_BYTES = 8 };
 #define SQL_MARK SLICE("\1")
 
 struct sql_state {
     struct sql_context *context;
-    struct sql_cache *rows; /* its error is the flow's */
+    struct sql_cache *rows; /* holds the rows; an error of this cache fails the whole query */
 };
 
-/* Fails unless a row is intact; returns whether all is still well. */
+/* If `is_intact` is false, fails the query because its state is damaged. Returns true if the query hasn't
+ * failed, now or earlier. */
 bool sql_state_check(struct sql_state *s, bool is_intact);
-struct slice sql_state_copy(struct sql_state *s, struct slice key); /* the value, in the scratch arena */
+/* Returns a copy of the value of the row with this key, in the context's scratch arena. */
+struct slice sql_state_copy(struct sql_state *s, struct slice key);
 
 static inline void sql_key_begin(struct bytes *key, enum sql_space space, int join)
 {
@@ -51,14 +67,16 @@ static inline void sql_number_add(struct bytes *out, int64_t number)
     memcpy(bytes_more(out, sizeof stored), &stored, sizeof stored);
 }
 
-/* With its length first, or -1 if it is null. */
+/* Appends the length of `bytes`, and then the bytes. A null slice has the length -1. */
 static inline void sql_slice_add(struct bytes *out, struct slice bytes)
 {
     sql_number_add(out, bytes.p ? (int64_t)bytes.len : -1);
     bytes_add(out, bytes.p, bytes.len);
 }
 
-/* These functions take from the front of a stored key or value. If that is damaged, they fail and give nothing, 0 or NULL. */
+/* The sql_state_take…() functions remove an item from the front of `rest`, which is a stored key or value,
+ * and return the item. If the bytes are damaged, they fail the query, and return an empty slice, 0 or
+ * NULL. */
 static inline struct slice sql_state_take(struct sql_state *s, struct slice *rest, size_t len)
 {
     if (len > rest->len) {
@@ -81,9 +99,11 @@ static inline int64_t sql_state_take_number(struct sql_state *s, struct slice *r
 }
 
 struct slice sql_state_take_slice(struct sql_state *s, struct slice *rest);
-int64_t sql_state_take_below(struct sql_state *s, struct slice *rest, int64_t end); /* and not negative */
-/* A number to which durations can be added. */
+/* Takes a number, and fails the query unless 0 <= number < end. */
+int64_t sql_state_take_below(struct sql_state *s, struct slice *rest, int64_t end);
+/* Takes a timestamp, and checks that it is small enough for durations to be added without an overflow. */
 int64_t sql_state_take_time(struct sql_state *s, struct slice *rest);
 struct sql_value sql_state_take_value(struct sql_state *s, struct slice *rest, const struct sql_type *type);
 
-#define SQL_TIME_MAX (INT64_C(1) << 61) /* of a row in a window or a join of streams */
+/* The largest timestamp of a row in a window or in a join of streams. */
+#define SQL_TIME_MAX (INT64_C(1) << 61)

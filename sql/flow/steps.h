@@ -1,14 +1,17 @@
-/* What the planner hands to the operators. A row passes the joins, WHERE, then either the grouping or PARTITION BY and the table
- * functions, and at last SELECT.
+/* The steps of a continuous query, which the planner hands to the operators. A row passes the joins, then
+ * WHERE, then either GROUP BY or else PARTITION BY and the table functions, and at last SELECT.
  *
- * A row has the slots of each input, each followed by one for the key of its join, and then those of the computed values.
- * The grouping makes rows of its own: the bounds of the window, the terms of GROUP BY, and the aggregates. */
+ * A row is an array of values, and a *slot* is an index into that array. A row has the slots of each input,
+ * each followed by one slot for the key of that input's join. Then come the slots of computed values.
+ * GROUP BY makes rows of another layout: the window's start and end, the GROUP BY terms, and the
+ * aggregates. */
 #pragma once
 #include "sql/flow/plan.h"
 
 enum { SQL_INPUTS_MAX = 32 };
 enum { SQL_LEFT, SQL_RIGHT, SQL_SIDES };
-enum { SQL_GROUP_START, SQL_GROUP_END, SQL_GROUP_TERMS }; /* slots */
+/* Indexes into a row that GROUP BY makes: the window's start, its end, and the first GROUP BY term. */
+enum { SQL_GROUP_START, SQL_GROUP_END, SQL_GROUP_TERMS };
 
 struct sql_slots {
     VECTOR(int);
@@ -17,8 +20,8 @@ struct sql_slots {
 struct sql_term {
     const struct sql_node *node;
     const struct sql_expression *value;
-    int slot;         /* PARTITION BY puts it there */
-    bool reads_value; /* so it is NULL for a tombstone */
+    int slot;         /* the index in the row at which PARTITION BY stores the term's value */
+    bool reads_value; /* the term reads a column of the record's value, so the term is NULL for a tombstone */
 };
 struct sql_terms {
     VECTOR(struct sql_term);
@@ -33,27 +36,33 @@ struct sql_planned_calls {
     VECTOR(struct sql_planned_call);
 };
 
-/* Join n has input n + 1 on its right, and all earlier inputs on its left. */
+/* One join of a query. Join number n has input n + 1 on its right side, and the joined earlier inputs on its
+ * left side. */
 struct sql_join {
     enum sql_join_method { SQL_STREAM_TABLE, SQL_STREAM_STREAM, SQL_TABLE_TABLE, SQL_FOREIGN_KEY } method;
     int number;
     struct sql_join_side {
         struct sql_term on;
-        bool is_outer;           /* a row without a partner gives a result too */
-        int64_t reach_ms;        /* a partner may be this much later */
-        struct sql_slots stored; /* what later steps read */
+        /* A row of this side gives a result even if no row of the other side matches. */
+        bool is_outer;
+        /* A matching row of the other side may be up to this much later than this side's row. */
+        int64_t reach_ms;
+        /* The slots that the join stores of this side's rows, because later steps read them. */
+        struct sql_slots stored;
     } sides[SQL_SIDES];
     int key_slot;
     struct sql_slots left_key;
-    /* The key of a table that a stream joins on something else; otherwise empty. */
+    /* If a stream is joined with a table on something other than the table's key: the slots of that table's
+     * key. Otherwise empty. */
     struct sql_slots indexed_key;
     int64_t grace_ms;
-    bool awaits_partner; /* an outer result comes only after the grace period */
+    bool awaits_partner; /* an outer join emits a row without a match only after the grace period */
 };
 
 struct sql_projection {
     const struct sql_expression *value;
-    const struct sql_expression *key; /* its value in a tombstone; NULL: it is no part of the key */
+    /* Computes the column for a tombstone; NULL if the column is no part of the key. */
+    const struct sql_expression *key;
 };
 
 struct sql_steps {
@@ -63,19 +72,19 @@ struct sql_steps {
     enum sql_window_kind input_window;
 
     VECTOR(struct sql_join) joins;
-    bool reads_table;           /* the joins give a table */
-    struct sql_slots input_key; /* the key that the joins give */
+    bool reads_table;           /* the rows that come out of the joins form a table, and not a stream */
+    struct sql_slots input_key; /* the slots of the key of the rows that come out of the joins */
     const struct sql_expression *where;
 
     struct sql_terms partition_by;
-    bool drops_key; /* PARTITION BY NULL */
+    bool drops_key; /* the query has PARTITION BY NULL */
     struct sql_planned_calls table_functions;
 
     bool is_grouped;
     struct sql_terms group_by;
     struct sql_planned_calls aggregates;
-    int n_arguments;          /* of all aggregates */
-    struct sql_window window; /* its grace period is set */
+    int n_arguments;          /* the number of arguments of all aggregates together */
+    struct sql_window window; /* the WINDOW clause, with `grace_ms` filled in even if the query names none */
     const struct sql_expression *having;
 
     VECTOR(struct sql_projection) columns;

@@ -1,25 +1,28 @@
-/* The work that a flow has still to do: a stack of jobs.
+/* Lets a continuous query (a *flow*, see flow.h) pause in the middle of a long loop. The work that the flow
+ * has still to do is a stack of jobs.
  *
- * A job is a loop whose length depends on the data, such as that over the partners of a row. A step of the job is one turn of the loop. A
- * step may add further jobs, and the newest job always runs first. So results come in the order of nested loops. But no loop is on C's
- * stack between two steps, and so the flow can pause there, store its jobs, and continue in another process.
+ * A *job* is a loop whose length depends on the data, such as the loop over all rows that match one row in a
+ * join. A *step* is one iteration of that loop. A step may add further jobs, and the newest job always runs
+ * first. So results come in the order of nested loops. But between two steps, no loop is on C's stack. So the
+ * flow can pause there, store its jobs, and continue in another process.
  *
- * Always: a job has all that its next step needs, beside the state.
- * Memory: during a step, the context's scratch arena is the job's own. It is reset before the job's next step, when all jobs that the step
- *         has added are done. */
+ * Always: a job and the query's state together have all that the job's next step needs.
+ * Memory: during a step, the context's scratch arena is the job's own arena. That arena is reset before the
+ *         job's next step, when all jobs that the step has added are done. */
 #pragma once
 #include "sql/flow/state.h"
 #include "sql/formats/codec.h"
 
-enum { SQL_JOB_BYTES_MAX = 256 << 20 }; /* of the values that a job computes and must store */
+enum { SQL_JOB_BYTES_MAX = 256 << 20 }; /* the limit on the values that one job computes and must store */
 
-/* These numbers are stored. */
+/* The kinds of jobs. These numbers are stored in a query's state, so they must not change. */
 enum sql_job_kind {
     SQL_JOB_CLOCKS,
     SQL_JOB_CLOSE_WINDOWS,
     SQL_JOB_EXPIRE_UNMATCHED,
     SQL_JOB_EXPIRE_ROWS,
-    SQL_JOB_KEEP_ROW, /* has one step, which must wait for the jobs of expiry */
+    /* Has a single step, and is a job only so that it runs after the jobs that expire rows. */
+    SQL_JOB_KEEP_ROW,
     SQL_JOB_MATCH_STREAM,
     SQL_JOB_MATCH_INDEX,
     SQL_JOB_TABLE_FUNCTIONS,
@@ -30,36 +33,40 @@ enum sql_job_kind {
 struct sql_job {
     enum sql_job_kind kind;
     int join, side;
-    struct sql_change change;      /* the row that it works on, if its kind has one */
+    struct sql_change change;      /* the row that the job works on, if this kind of job has one */
     const struct sql_value *lists; /* the results of the table functions */
-    int64_t number;                /* each kind says what it means */
-    int64_t fan_out;               /* the flow's, when the job was added */
+    int64_t number;                /* a counter or a time, whose meaning depends on the job's kind */
+    int64_t fan_out;               /* the value of the flow's `fan_out` counter when the job was added */
     bool is_matched;
-    struct bytes cursor; /* the key after which it continues */
-    size_t prefix;       /* the bytes of the cursor that all its rows share */
+    struct bytes cursor; /* the key in the state after which the job's scan continues */
+    size_t prefix;       /* how many leading bytes of `cursor` all keys of the job's scan share */
 
     /* ---- work.c's own ---- */
-    bool is_done; /* but jobs that it has added aren't */
+    bool is_done; /* the job has had its last step, but jobs that it has added are still running */
     struct arena scratch;
 };
 
 struct sql_work {
-    VECTOR(struct sql_job *) jobs; /* those from `depth` on are spare */
+    /* The stack of jobs; the elements from index `depth` on are unused, and kept for reuse. */
+    VECTOR(struct sql_job *) jobs;
     int depth;
     int stored_pieces;
-    struct arena loaded; /* has what the jobs of an earlier flow point to */
+    struct arena loaded; /* holds the data of the jobs that were loaded from the stored state */
     struct slice stored_cause;
 };
 
 struct sql_flow;
-typedef bool sql_step_fn(struct sql_flow *f, struct sql_job *job); /* false: this was the last step */
+/* Does one step of a job. Returns false if that was the job's last step. */
+typedef bool sql_step_fn(struct sql_flow *f, struct sql_job *job);
 
-/* The caller sets the other fields. The change may be NULL. Its values must last until the caller's own next step. */
+/* Pushes a new job, and returns it so that the caller can set its other fields. `c` may be NULL. The values
+ * of `c` must stay valid until the next step of the calling job. */
 struct sql_job *sql_work_add(struct sql_flow *f, enum sql_job_kind kind, int join,
                              const struct sql_change *c);
-/* Moves the cursor to the next row, and copies its value into the scratch arena. */
+/* Moves the job's cursor to the next row of the state, and copies that row's value into the scratch arena. */
 bool sql_job_next_row(struct sql_flow *f, struct sql_job *job, struct slice *value);
-void sql_work_run(struct sql_flow *f); /* until all is done, the flow fails, or its output wants a pause */
+/* Runs steps until all jobs are done, the flow fails, or the flow's output asks for a pause. */
+void sql_work_run(struct sql_flow *f);
 
 void sql_work_save(struct sql_flow *f);
 void sql_work_load(struct sql_flow *f);

@@ -1,37 +1,47 @@
-/* Turns the records of a source into rows, and rows into records.
+/* Decodes the Kafka records of a stream or table (a *source*) into SQL rows, and encodes rows into records.
  *
  * Memory: the source must outlive its decoder or encoder.
- * Errors: one that is retriable or an interruption is about the registry. Any other means that this record or row doesn't fit; its
- *         message names the column, and never has a value. */
+ * Errors: a retriable error or an interruption comes from a request to the schema registry. Any other error
+ *         means that this record or row doesn't fit the source's columns or format. Its message names the
+ *         column, and never contains the data. */
 #pragma once
 #include "sql/formats/source.h"
 
 struct sql_decoder;
-/* `is_used` has a flag for each slot, or is NULL for all. The other slots are left alone, and needn't fit. */
+/* Creates a decoder. `is_used` has a flag for each of the sql_source_slots() values of a row, or is NULL to
+ * decode all. The decoder leaves unused values alone, and a record's fields for those values needn't fit. */
 struct sql_decoder *sql_decoder_new(struct heap *heap, struct sql_cluster *cluster,
                                     const struct sql_source *source, const bool *is_used);
-void sql_decoder_drop(struct sql_decoder *d); /* NULL is fine */
-/* Fills sql_source_slots() values, which lie in the arena or point into the record. ROWTIME follows the TIMESTAMP property. A record
- * without a value is a tombstone, and its value's columns are NULL. */
+void sql_decoder_drop(struct sql_decoder *d); /* `d` may be NULL */
+/* Decodes a record into the sql_source_slots() values of `row`. The values are allocated in the arena, or
+ * point into the record. ROWTIME comes from the column that the source's TIMESTAMP property names, if there
+ * is one. A record without a value is a tombstone, and the columns of its value are NULL. */
 bool sql_decode(struct sql_decoder *d, const struct sql_record *record, struct arena *a,
                 struct sql_value *row, bool *is_tombstone, struct sql_error *e);
 
-/* The record's key as it is, or as it would be with its schema's id in front if a header names that schema. So a key stays the same when
- * its producer moves the id into a header. Fails only if the registry does. */
+/* Sets *out to the record's key. If a header names the key's schema, *out gets that schema's id in front, as
+ * in Confluent's usual framing. So a key compares the same after its producer has moved the schema id into a
+ * header. Fails only if the registry fails. */
 bool sql_key_with_id(struct sql_cluster *c, struct arena *a, const struct sql_record *r, struct slice *out,
                      struct sql_error *e);
 
-/* Columns that come from a sample or a subject may lack fields of a record. A query misses such a field if it has a star for the source, or
- * takes the STRUCT around the field as a whole. Columns that a user has declared leave fields out on purpose. */
+/* A field of a record for which the source has no column. That can happen if the columns were inferred from
+ * sample records or from a schema subject. The query's result then lacks the field, if the query selects *
+ * from the source, or selects the whole STRUCT around the field. Columns that a user has declared leave
+ * fields out on purpose, so such fields don't count. */
 struct sql_unknown_field {
-    const char *place; /* such as "the value" or "the column user"; NULL: there is no such field */
-    const char *name;  /* printable. It is a part of the record, so it doesn't belong into a log */
+    /* Where the field is, such as "the value" or "the column user"; NULL if there is no unknown field. */
+    const char *place;
+    /* The field's name, made printable; it is part of the record's data, so it must not be logged. */
+    const char *name;
 };
 #define SQL_UNKNOWN_FIELD_ADVICE "to get such fields, declare them with CREATE STREAM or CREATE TABLE"
-/* From now on the decoder looks for the fields that a query with these demands misses, in the used columns. NULL: for all. Returns whether
- * there can be any. */
+/* From now on, the decoder looks for unknown fields (see struct sql_unknown_field) in the used columns.
+ * `demands` says which columns the query takes as a whole; NULL means all columns. Returns false if no record
+ * can have such a field. */
 bool sql_decoder_watch(struct sql_decoder *d, const struct sql_demand *demands);
-/* The first such field of the record that was decoded last. It is valid as long as that record's row. */
+/* Returns the first unknown field of the record that was decoded last. The result is valid as long as that
+ * record's row. */
 struct sql_unknown_field sql_decoder_unknown_field(const struct sql_decoder *d);
 
 /* A row on its way to a topic or a client. */
@@ -40,22 +50,27 @@ struct sql_change {
     int64_t timestamp;
     int64_t window_start, window_end;
     bool is_tombstone;
-    bool has_no_key; /* which differs from a key whose columns are NULL */
-    /* Only for a client of a table: bytes that name the row, even if SELECT leaves its key out. */
+    bool has_no_key; /* the record's key is null, which differs from a key whose columns are NULL */
+    /* Only if a table's changes go to a client: bytes that identify the table's row, even if SELECT leaves
+     * the key out. */
     struct slice group;
 };
 
 struct sql_encoder;
 struct sql_encoder *sql_encoder_new(struct heap *heap, struct sql_cluster *cluster,
                                     const struct sql_source *source);
-void sql_encoder_drop(struct sql_encoder *w); /* NULL is fine */
-/* The record is valid until the next call. Its partition is -1, and its timestamp follows the TIMESTAMP property. */
+void sql_encoder_drop(struct sql_encoder *w); /* `w` may be NULL */
+/* Encodes a row into a record, which is valid until the next call. The record's partition is -1. Its
+ * timestamp comes from the column that the source's TIMESTAMP property names, if there is one. */
 bool sql_encode(struct sql_encoder *w, const struct sql_change *change, struct sql_record *out,
                 struct sql_error *e);
-/* Gives the record of the last sql_encode() the headers of the record that has caused it. A key or a value counts as copied if it has the
- * format KAFKA, and the same bytes in both records. */
+/* Gives `out`, the result of the last sql_encode(), the headers of the input record `cause`. A header that
+ * names the schema of the key or value is passed on only if that key or value was copied: it has the format
+ * KAFKA, and the same bytes in both records. */
 void sql_encoder_pass_headers(struct sql_encoder *w, const struct sql_record *cause, struct sql_record *out);
-/* Leaves out the headers that schema_header_is_stale() names. */
+/* Removes the headers that name the schema of the record's key or value, unless that key or value was copied
+ * unchanged. See schema_header_is_stale(). */
 void sql_drop_stale_headers(struct arena *a, struct sql_record *r, bool copies_key, bool copies_value);
-/* Whether the result of sql_encoder_pass_headers() can depend on the key and the value of this cause. */
+/* Returns true if the record has a header that names a schema. Only then does sql_encoder_pass_headers()
+ * depend on the record's key and value. */
 bool sql_has_schema_header(const struct sql_record *r);

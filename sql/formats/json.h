@@ -1,4 +1,4 @@
-/* What this folder needs of JSON besides json_scan.h. Results point into the text. */
+/* The helper for JSON that the formats need besides json_scan.h. Its result points into the given text. */
 #pragma once
 #include "base/text/json_scan.h"
 

@@ -1,6 +1,8 @@
-/* A source is a stream or a table: a topic, its columns, and how they lie in its records.
+/* A *source* is a SQL stream or table: a topic, its columns, and the formats in which the topic's records
+ * store those columns. A source is either declared with CREATE, or inferred from the schema registry or from
+ * a *sample* of the topic's records.
  *
- * Memory: a source lies in an arena, with all that it points to. It never changes once it is complete. */
+ * Memory: a source is allocated in an arena, with all that it points to. A complete source never changes. */
 #pragma once
 #include "base/text/json_doc.h"
 #include "sql/common/cluster.h"
@@ -19,23 +21,27 @@ struct sql_serde {
         SQL_SERDE_PROTOBUF,
         SQL_SERDE_PROTOBUF_NOSR,
     } kind;
-    bool is_unwrapped; /* its one column is the whole key or value, and no field of it */
+    /* The whole key or value is the only column, and not an object with that column as a field. */
+    bool is_unwrapped;
     char delimiter;
     const char *schema_name;
-    int32_t schema_id; /* 0: the subject's newest schema, or one that is made from the columns */
+    int32_t schema_id; /* 0 means the subject's newest schema, or a schema that is made from the columns */
     enum sql_nullables {
         SQL_NULL_AS_ZERO,
         SQL_NULL_AS_OPTIONAL,
         SQL_NULL_AS_WRAPPER
-    } nullables; /* in protobuf */
-    /* Nobody has declared it. So nothing is coerced with a loss, and each record shows whether it has a schema or Connect's envelope. */
+    } nullables; /* how protobuf represents a NULL */
+    /* The format was inferred, and not declared by a user. So the decoder makes no lossy conversions, and
+     * detects for each record whether it has a schema id or Kafka Connect's envelope. */
     bool is_sampled;
-    /* Its columns are those of the subject's newest schema at the time of CREATE. */
+    /* The columns were taken from the subject's newest schema at the time of CREATE. */
     bool is_from_subject;
-    /* Avro's reader's schemas, newest first; a 0 ends the list. A record is resolved against the first one that has the record's name.
-     * They are chosen with the columns, so a later version of the subject changes no result. */
+    /* The ids of Avro's reader's schemas, newest first; a 0 ends the list. A record is resolved against the
+     * first of these schemas that has the same name as the record's own schema. The ids are fixed together
+     * with the columns, so a later version of the subject changes no result. */
     int32_t reader_ids[SQL_READERS_MAX];
-    /* Of a sampled key: the text of Connect's envelope up to its payload; NULL: it has none. */
+    /* For a key whose format was inferred: the text of Kafka Connect's JSON envelope up to the payload. NULL
+     * if the key has no envelope. */
     const char *envelope;
 };
 const char *sql_serde_name(enum sql_serde_kind kind);
@@ -43,14 +49,18 @@ const char *sql_serde_name(enum sql_serde_kind kind);
 struct sql_column {
     struct sql_field field;
     enum sql_column_part { SQL_IN_VALUE, SQL_IN_KEY, SQL_IN_HEADERS } part;
-    const char *header; /* the one header that it has; NULL: all */
-    const char *member; /* its name in the records, if a pseudo column or ROWKEY has that name; else NULL */
+    /* With SQL_IN_HEADERS: the name of the one header that the column holds; NULL if it holds all headers. */
+    const char *header;
+    /* The field's name in the records, if the column was renamed to avoid the name of a pseudo column or
+     * ROWKEY; otherwise NULL. */
+    const char *member;
 };
 struct sql_columns {
     VECTOR(struct sql_column);
 };
 
-/* A row of a source has its columns, and then these. SELECT * shows only the bounds of a window. */
+/* Pseudo columns describe the record itself. In a row, they follow the source's own columns, in this order.
+ * Of the pseudo columns, SELECT * shows only WINDOWSTART and WINDOWEND. */
 enum sql_pseudo_column {
     SQL_ROWTIME,
     SQL_ROWPARTITION,
@@ -59,7 +69,7 @@ enum sql_pseudo_column {
     SQL_WINDOWEND,
     SQL_ROWKEY_BYTES,
     SQL_ROWVALUE_BYTES,
-    SQL_ROWKEY_TEXT, /* the text, or JSON if it has a schema; NULL if it is neither */
+    SQL_ROWKEY_TEXT, /* the key as text, or as JSON if it has a schema; NULL if it is neither */
     SQL_ROWVALUE_TEXT,
     SQL_ROWHEADERS,
     SQL_PSEUDO_COLUMNS
@@ -69,33 +79,40 @@ const struct sql_field *sql_pseudo_field(enum sql_pseudo_column column);
 struct sql_source {
     const char *name, *topic;
     bool is_table;
-    bool is_read_only;  /* CREATE SOURCE */
-    bool is_derived;    /* CREATE … AS SELECT */
-    bool is_undeclared; /* its columns come from the registry or a sample, and its key is the column ROWKEY */
-    bool shows_tombstones; /* RECORDS('topic') */
+    bool is_read_only; /* declared with CREATE SOURCE */
+    bool is_derived;   /* written by a CREATE … AS SELECT */
+    /* The topic is used without a CREATE: the columns come from the registry or a sample, and the key is the
+     * column ROWKEY. */
+    bool is_undeclared;
+    bool shows_tombstones; /* tombstones are rows too, as with FROM RECORDS('topic') */
     struct sql_columns columns;
     struct sql_serde key, value;
-    struct sql_window window; /* of its keys; `place` is null */
+    struct sql_window window; /* the window that the topic's keys contain; its `place` is null */
     const char *timestamp_column, *timestamp_format;
-    int32_t partitions, replicas; /* as WITH names them; 0: it doesn't */
-    int64_t retention_ms;         /* the same */
+    int32_t partitions, replicas; /* as given in the WITH clause; 0 if not given */
+    int64_t retention_ms;         /* as given in the WITH clause; 0 if not given */
 };
 
-/* Finds what a name in FROM means, and checks that the user may read it. The result lasts as long as the statement. */
+/* A callback that finds the stream, table or topic for a name in FROM, and checks that the user may read it.
+ * The result lasts as long as the statement. */
 struct sql_resolver {
     const struct sql_source *(*resolve)(struct sql_resolver *r, const struct sql_from *from,
                                         struct sql_error *e);
-    bool needs_no_sample; /* the caller may set it for one call: it reads only pseudo columns */
+    /* The caller may set this for one call, if the query reads only pseudo columns, so that the topic needn't
+     * be sampled. */
+    bool needs_no_sample;
 };
 
 /* The next three functions build a source. They create no topic and register no schema. `settings` has the values of the session's SET
  * statements. */
 
-/* Builds the source of a CREATE STREAM or CREATE TABLE. It takes missing columns from the registry, or else from a sample. */
+/* Builds the source of a CREATE STREAM or CREATE TABLE. Columns that the statement doesn't list come from the
+ * schema registry, or else from a sample of the topic. */
 struct sql_source *sql_source_declare(struct sql_cluster *c, struct arena *a,
                                       const struct sql_statement *statement,
                                       const struct properties *settings, struct sql_error *e);
-/* Builds the source that a CREATE … AS SELECT writes. `result` has the query's columns, window and `is_table`, and the formats of its first input. */
+/* Builds the source that a CREATE … AS SELECT writes to. `result` has the query's columns, its window,
+ * `is_table`, and the formats of the query's first input. */
 struct sql_source *sql_source_derive(struct sql_cluster *c, struct arena *a,
                                      const struct sql_statement *statement, const struct sql_source *result,
                                      const struct properties *settings, struct sql_error *e);
@@ -103,12 +120,13 @@ struct sql_source *sql_source_derive(struct sql_cluster *c, struct arena *a,
 struct sql_source *sql_source_infer(struct sql_cluster *c, struct arena *a, const char *topic,
                                     struct sql_error *e);
 
-/* Takes the newest schema of each subject as the reader's, if the part has the format AVRO. */
+/* For a key or value in the format AVRO, stores the id of the subject's newest schema as the reader's
+ * schema. */
 bool sql_source_choose_readers(struct sql_cluster *c, struct arena *a, struct sql_source *source,
                                struct sql_error *e);
-/* Checks all that the decoder and the encoder rely on. */
+/* Checks the source for everything that the decoder and the encoder rely on. */
 bool sql_source_check(struct arena *a, const struct sql_source *source, struct sql_error *e);
-/* Registers the schemas of its key and value, if their formats have any. */
+/* Registers the schemas of the source's key and value, if their formats use schemas. */
 bool sql_source_register(struct sql_cluster *c, struct arena *a, const struct sql_source *source,
                          struct sql_error *e);
 
@@ -116,11 +134,14 @@ static inline int sql_source_slots(const struct sql_source *source)
 {
     return source->columns.n + SQL_PSEUDO_COLUMNS;
 }
-/* Adds its columns in the order of SELECT *. Its row begins at `first_slot`. Returns a demand for each column, which compiling fills. */
+/* Adds the source's columns to the scope, in the order of SELECT *. The source's values begin at index
+ * `first_slot` of the query's row. Returns a `struct sql_demand` for each column, which is filled when
+ * expressions are compiled. */
 const struct sql_demand *sql_source_add_to_scope(const struct sql_source *source, const char *qualifier,
                                                  int first_slot, struct sql_scope *scope);
 
 struct sql_source *sql_source_copy(struct arena *a, const struct sql_source *source);
-/* The stored form. Loading checks it as hostile input. */
+/* These two functions write a source as JSON, and read it back. Loading doesn't trust the JSON, and validates
+ * all of it. */
 void sql_source_save(struct json *j, const char *name, const struct sql_source *source);
 struct sql_source *sql_source_load(struct arena *a, const struct doc *saved, struct sql_error *e);

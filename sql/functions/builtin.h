@@ -1,7 +1,10 @@
-/* What the files of this folder share: the rows of functions.def, and the tools for computing a result.
+/* What the implementations of SQL's built-in functions share: the struct for a row of functions.def, and
+ * helpers that build a function's result.
  *
- * Always: a function's arguments have the types of its signature, and are NULL only where that has a question mark.
- *         Once a computation has failed, its result doesn't count, so a function may go on without checking. */
+ * Always: a function's arguments have the types of its signature. An argument can be NULL only where the
+ *         signature has a question mark.
+ *         Once a computation has failed, its result is ignored. So a function may go on without checking for
+ *         a failure. */
 #pragma once
 #include "base/containers/map.h"
 #include "base/text/text.h"
@@ -12,7 +15,7 @@
 
 enum {
     SQL_ITEMS_MAX = SQL_VALUE_BYTES_MAX / sizeof(struct sql_value),
-    SQL_STEP_WORK = 16, /* of adding a piece of text, or comparing two values */
+    SQL_STEP_WORK = 16, /* the estimated cost of appending a piece of text, or of comparing two values */
 };
 
 /* One call of a function, for one row. */
@@ -23,37 +26,43 @@ struct sql_computation {
     const struct sql_value *v; /* the arguments */
     int n;
     int variant;
-    struct arena *arena; /* for the result */
-    struct bytes *text;  /* begins empty */
+    struct arena *arena; /* memory for the result */
+    struct bytes *text;  /* a buffer for building the result's text; it is empty when the call begins */
     VECTOR(struct sql_value) items;
     size_t items_size;
     struct sql_error *error;
     bool failed;
 };
 
-/* These return NULL. The first failure counts, and its message follows the function's name. */
+/* These three functions fail the call, and return SQL's NULL. Only the first failure is kept. Its message is
+ * prefixed with the SQL function's name. */
 struct sql_value sql_give_error(struct sql_computation *c, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
-struct sql_value sql_pass_error(struct sql_computation *c); /* `c->error` is set already */
+/* For a caller that has already filled `c->error`. */
+struct sql_value sql_pass_error(struct sql_computation *c);
 struct sql_value sql_give_overflow(struct sql_computation *c);
-/* These fail if the result gets too large. */
+/* These four functions fail the call if the result under construction gets too large. */
 bool sql_check_size(struct sql_computation *c, size_t bytes);
 void sql_add_bytes(struct sql_computation *c, struct slice text);
 void sql_add_character(struct sql_computation *c, uint32_t character);
 void sql_add_item(struct sql_computation *c, struct sql_value item);
-struct slice sql_finish_text(struct sql_computation *c); /* moves what was added into the arena */
-/* These return a value of the result's type. */
+/* Moves the text that was appended so far into the arena, and returns it. */
+struct slice sql_finish_text(struct sql_computation *c);
+/* These two functions return the appended text or items as a value of the SQL function's result type. */
 struct sql_value sql_give_text(struct sql_computation *c);
 struct sql_value sql_give_items(struct sql_computation *c);
-/* Of equal keys, the first position and the last value count. */
+/* Returns the appended items as a MAP. A repeated key keeps its first position, and gets its last value. */
 struct sql_value sql_give_map(struct sql_computation *c);
-/* Unscaled for a DECIMAL; fails if it doesn't fit. */
+/* Returns `number` as a value of the result's type; for a DECIMAL, `number` is the unscaled value. Fails the
+ * call if the number doesn't fit. */
 struct sql_value sql_give_exact(struct sql_computation *c, __int128 number);
 
-/* The arguments after the first as an ARRAY, which the caller may also have passed in their place. */
+/* Returns the arguments after the first as one ARRAY. If the query has passed a single ARRAY in their place,
+ * returns that ARRAY. */
 struct sql_value sql_later_arguments(const struct sql_computation *c);
 uint64_t sql_next_random(struct sql_computation *c);
-/* The position of a STRING among words that are separated by blanks, in any case. -1: it is none of them. */
+/* Returns the position of `word` in the blank-separated list `words`, ignoring case. Returns -1 if the word
+ * isn't in the list. */
 int sql_word_index(struct slice word, const char *words);
 
 static inline bool sql_slice_take(struct slice *rest, const char *prefix)
@@ -69,15 +78,17 @@ static inline struct slice sql_slice_from(struct slice s, size_t start)
     return start ? slice_of(s.p + start, s.len - start) : s;
 }
 
-/* Each may fail, and then leaves the state as it was. */
+/* The implementation of an aggregate function. Each callback may fail, and then leaves `state` unchanged. */
 struct sql_aggregator {
     void (*add)(struct sql_computation *c, struct bytes *state, int64_t sequence);
-    void (*retract)(struct sql_computation *c, struct bytes *state); /* NULL: it can't */
+    /* NULL if the aggregate can't remove a row again. */
+    void (*retract)(struct sql_computation *c, struct bytes *state);
     void (*merge)(struct sql_computation *c, struct bytes *state, struct slice later);
     struct sql_value (*result)(struct sql_computation *c, struct slice state);
 };
 
-struct sql_value sql_set_size(struct sql_computation *c, struct slice state); /* of COLLECT_SET */
+/* Returns the number of values in a state of COLLECT_SET. */
+struct sql_value sql_set_size(struct sql_computation *c, struct slice state);
 
 typedef struct sql_value sql_scalar(struct sql_computation *c);
 typedef bool sql_preparation(struct sql_call *call, struct sql_error *e);
@@ -87,12 +98,14 @@ struct sql_builtin {
     const char *signature;
     sql_scalar *scalar;
     const struct sql_aggregator *aggregator;
-    sql_preparation *prepare; /* finishes the binding, where a signature can't say everything */
-    int variant;              /* tells functions apart that share their code */
+    /* Makes the checks and chooses the types that the signature can't express, once for each call in a
+     * query. */
+    sql_preparation *prepare;
+    int variant; /* distinguishes SQL functions that share one C function */
     double (*math)(double x);
 };
 
-/* The variants, besides kinds and roundings. */
+/* Values of `variant`. Other functions use an enum sql_kind or an enum sql_rounding as their variant. */
 enum { SQL_SMALLEST = -1, SQL_LARGEST = 1 };
 enum { SQL_LEFT = 1, SQL_RIGHT = 2, SQL_KEEP = 4 };
 enum { SQL_CONTINUOUS, SQL_DISCRETE };
@@ -107,16 +120,18 @@ enum {
     SQL_URL_PARTS
 };
 
-/* What `bound` of a call points to. */
+/* What is prepared once for a function call in a query, and used for each row. `sql_call.bound` points to
+ * it. */
 struct sql_bound {
     const struct sql_builtin *builtin;
     struct sql_parameter {
         struct slice name;
         bool takes_null;
     } * parameters; /* one for each argument */
-    int limit;      /* how many values an aggregate such as TOPK keeps. 0: one, and its result is no array */
-    int64_t fraction; /* of a percentile, in units of 10^-18 */
-    /* The latest pattern or regular expression, and its text. */
+    /* How many values an aggregate such as TOPK keeps; 0 if it keeps one value, and returns no array. */
+    int limit;
+    int64_t fraction; /* the fraction that a percentile asks for, in units of 10^-18 */
+    /* The time pattern or regular expression that this call has compiled last, and its text. */
     struct arena compiled;
     struct slice source;
     const struct sql_time_pattern *pattern;
@@ -127,19 +142,21 @@ struct sql_function_cache {
     struct bytes text;
     VECTOR(struct sql_bound *) calls;
     struct sql_time_zones zones;
-    struct regex_matcher *matcher; /* NULL: not needed yet */
-    locale_t unicode;              /* likewise */
-    int n_patterns;                /* of times, and regular expressions */
+    struct regex_matcher *matcher; /* NULL until it is first needed */
+    locale_t unicode;              /* NULL until it is first needed */
+    int n_patterns;                /* the number of the query's time patterns and regular expressions */
     uint64_t n_random;
-    size_t work; /* for sql_call_work() */
+    size_t work; /* the cost of the latest call, which sql_call_work() returns */
 };
 
-/* Sets the types of the arguments and of the result, and the parameters. */
+/* Matches a call against the function's signature. Sets the types of the call's arguments and of its result,
+ * and the call's parameters. */
 bool sql_signature_match(const char *signature, struct sql_call *call, struct sql_error *e);
 
-/* These read an argument, or fail. Binding calls them for constants, so that a mistake shows before the first row. */
-bool sql_read_regex(struct sql_computation *c, struct slice text);   /* into `c->bound` */
-bool sql_read_pattern(struct sql_computation *c, struct slice text); /* likewise */
+/* These five functions parse an argument, and fail the call if it is invalid. For a constant argument they
+ * also run when the query is compiled, so that a mistake shows before the first row. */
+bool sql_read_regex(struct sql_computation *c, struct slice text);   /* the result is in `c->bound` */
+bool sql_read_pattern(struct sql_computation *c, struct slice text); /* the result is in `c->bound` */
 const struct sql_time_zone *sql_read_zone(struct sql_computation *c, struct slice name);
 int64_t sql_read_interval(struct sql_computation *c, struct slice text);
 const struct sql_period *sql_read_period(struct sql_computation *c, struct slice name);

@@ -1,32 +1,38 @@
-/* One aggregate over the rows of one group, or of one frame.
+/* Computes one aggregate of a one-time query, over the rows of one GROUP BY group or of one OVER frame.
  *
- * Memory: an ordinary aggregate has the state of functions/function.h. A percentile keeps its values: up to 1 MiB of them in memory, and
- *         all of a larger group in a table, which SQLite sorts in files.
- * Errors: they fail the query. */
+ * Memory: an ordinary aggregate has only the state that functions/function.h describes. A percentile keeps
+ *         all its values: in memory up to 1 MiB, and otherwise all in a table, which SQLite sorts in files.
+ * Errors: any error fails the query. */
 #pragma once
 #include "sql/once/step.h"
 
 struct once_aggregate {
     struct once_query *query;
     struct once_call call;
-    struct sql_value *arguments; /* the caller sets them before it adds or retracts a row */
+    struct sql_value *arguments; /* the caller fills this array before it adds or retracts a row */
     struct bytes state;
 
-    /* Of a percentile. Its values are packed, so they sort as bytes. */
+    /* The following fields are for a percentile. Its values are encoded by sql_value_pack(), so they sort
+     * bytewise. */
     int64_t count;
-    struct arena arena; /* has `values` */
+    struct arena arena; /* holds the bytes of `values` */
     VECTOR(struct slice) values;
     bool is_in_table;
     sqlite3_stmt *insert, *clear, *sorted;
-    bool has_result; /* `state` has it, packed; frames often stay the same from row to row */
+    /* `state` holds the percentile's encoded result; this saves work, because frames often stay the same from
+     * row to row. */
+    bool has_result;
 };
 
 void once_aggregate_init(struct once_aggregate *a, struct once_query *q, const struct once_call *call);
-void once_aggregate_drop(struct once_aggregate *a); /* it may be cleared and used again */
+/* Frees the aggregate's memory. The aggregate may be cleared and used again afterwards. */
+void once_aggregate_drop(struct once_aggregate *a);
 void once_aggregate_clear(struct once_aggregate *a);
 void once_aggregate_add(struct once_aggregate *a, int64_t sequence);
-void once_aggregate_retract(struct once_aggregate *a);            /* only with `can_retract` */
-struct sql_value once_aggregate_result(struct once_aggregate *a); /* it lies in the context's scratch arena */
+/* Removes a row from the aggregate. Allowed only if the function call has `can_retract`. */
+void once_aggregate_retract(struct once_aggregate *a);
+/* The result is in the context's scratch arena. */
+struct sql_value once_aggregate_result(struct once_aggregate *a);
 
 static inline size_t once_aggregate_size(const struct once_aggregate *a)
 {

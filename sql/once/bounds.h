@@ -1,16 +1,19 @@
-/* What a condition says about one column, so that a scan can skip records and keys.
+/* Derives from a query's conditions which values one column can have, so that a scan can skip records and
+ * keys. For example, ROWOFFSET >= 100 gives a minimum of 100.
  *
- * Always: bounds may allow more than their conditions, but never less. The conditions are still evaluated for each row. */
+ * Always: the bounds may allow more values than the conditions do, but never fewer. The conditions are still
+ *         evaluated for each row. */
 #pragma once
 #include "sql/expression/expression.h"
 
 struct once_bounds {
-    int64_t min, max; /* of an integer; both are included */
+    int64_t min, max; /* the range of an integer column; both ends are included */
     bool has_list;
-    VECTOR(struct sql_value) list; /* the only possible values, in the column's type */
+    VECTOR(struct sql_value) list; /* with `has_list`: the only possible values, in the column's type */
 };
 #define ONCE_NO_BOUNDS ((struct once_bounds){.min = INT64_MIN, .max = INT64_MAX})
 
-/* The condition must have compiled in this scope. */
+/* Narrows the bounds of the column at index `slot` by what the condition says about that column. The
+ * condition must already have been compiled in this scope without an error. */
 void once_bounds_narrow(struct once_bounds *b, int slot, const struct sql_scope *scope,
                         const struct sql_node *condition);

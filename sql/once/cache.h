@@ -1,26 +1,35 @@
-/* How a scan uses the sql_table_cache, and how a server tells the cache about the catalog. follower.h describes one copy.
+/* A SQL server keeps local *copies* of tables, so that a pull query needn't read the table's whole topic. The
+ * sql_table_cache holds these copies. This header has the functions with which a query reads a copy, and with
+ * which the server tells the cache which tables exist. follower.h describes one copy.
  *
- * Always: a copy is handed out only if it has all records that were committed five seconds ago, or if the cluster is unavailable and the query
- *         accepts old rows. One that has ended is never handed out again, but the next copy of its table continues its file. */
+ * Always: a query gets a copy only if the copy has all records that were committed five seconds ago, or if
+ *         the cluster is unavailable and the query accepts stale rows. A copy whose updates have ended is
+ *         never handed out again, but the next copy of the same table reuses its file. */
 #pragma once
 #include "sql/once/step.h"
 
-enum { ONCE_COPIED_PSEUDO_COLUMNS = SQL_WINDOWEND + 1 }; /* a copied row has these after its columns */
+/* The number of pseudo columns that a row of a table's copy has after its own columns. */
+enum { ONCE_COPIED_PSEUDO_COLUMNS = SQL_WINDOWEND + 1 };
 
-/* Waits while the copy loads. NULL: the query must read the topic itself, or has failed. */
+/* Returns the server's local copy of a table, and waits while the copy loads. Returns NULL if the query must
+ * read the topic itself, or if the query has failed. */
 struct once_copy *once_copy_acquire(struct once_query *q, const struct sql_source *source,
                                     struct once_losses *losses);
-void once_copy_release(struct once_copy *c); /* NULL is fine */
-/* Returns the first row from `s->key` to `last_key` in `s->values`, and moves `s->key` past it. Null: there is none. */
+void once_copy_release(struct once_copy *c); /* `c` may be NULL */
+/* Returns the copy's first row whose key lies between `s->key` and `last_key`, and moves `s->key` past that
+ * row. The encoded row is allocated in `s->values`. Returns a null slice if there is no such row. */
 struct slice once_copy_next(struct once_copy *c, struct once_step *s, struct slice last_key);
 
-/* ---- the catalog. A NULL cache is fine. ---- */
+/* ---- telling the cache about the catalog; these functions accept a NULL cache ---- */
 
-/* No later query uses the present rows of the topic before its id has been checked again. */
+/* Makes sure that no later query uses the cached rows of this topic until the topic's id has been checked
+ * again. */
 void sql_table_cache_forget(struct sql_table_cache *cache, const char *topic);
 
-/* One thread calls these two several times a second: before it reads the catalog, and when that has succeeded. The cache then ends the copies
- * that are idle, and removes the files of the tables that are gone. `version` changes whenever the sources do. */
+/* The catalog's streams and tables, for the two functions below. One thread calls both several times a
+ * second: sql_table_cache_await_catalog() before it reads the catalog, and sql_table_cache_set_catalog() when
+ * the read has succeeded. The cache then ends its idle copies of tables, and removes the files of dropped
+ * tables. `version` must change whenever the sources change. */
 struct sql_sources {
     VECTOR(const struct sql_source *);
 };
@@ -28,6 +37,8 @@ void sql_table_cache_await_catalog(struct sql_table_cache *cache);
 void sql_table_cache_set_catalog(struct sql_table_cache *cache, int64_t version,
                                  const struct sql_sources *sources);
 
-/* Copies the table that had this name when the catalog was last read; NULL: none had. *is_late: the catalog has been awaited for a while. */
+/* Returns a copy of the declaration of the table that had this name when the catalog was last read, or NULL
+ * if there was no such table. Sets *is_late if the current read of the catalog has been pending for too
+ * long. */
 const struct sql_source *sql_table_cache_recall(struct sql_table_cache *cache, struct arena *a,
                                                 const char *name, bool *is_late);

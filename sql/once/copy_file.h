@@ -1,47 +1,53 @@
-/* The file of a server's copy of a table: the latest rows, and the offsets up to which it has them.
+/* The SQLite file in which a SQL server keeps its local copy of a table. The file has the latest row of each
+ * key, and the offsets up to which the topic was read.
  *
- * 1. Rows and offsets are saved in one transaction, so they fit together after a crash of the process.
- * 2. A file is synced only when it is opened and closed. While it is open it names the machine's boot, and after another boot such a file is
- *    discarded: a power cut may have lost any of its writes.
- * 3. Each page has a checksum, which each read checks. So damage is an error of the database, and never a wrong or a missing row.
- * 4. A file serves one declaration and one release of weir, because both decide how a record becomes a row.
+ * 1. Rows and offsets are saved in one transaction, so they are consistent after a crash of the process.
+ * 2. A file is synced only when it is opened and closed. While the file is open, it holds the machine's boot
+ *    id. A file that has another boot id is discarded, because a power cut may have lost any of its writes.
+ * 3. Each page has a checksum, which each read checks. So damage shows as an error of the database, and never
+ *    as a wrong or missing row.
+ * 4. A file is valid for only one declaration of the table and one release of weir, because both decide how a
+ *    record becomes a row.
  *
- * Errors: as in database.h. Closing removes a file that has failed. */
+ * Errors: as in database.h. Closing a file that has failed removes the file. */
 #pragma once
 #include "base/system/system.h"
 #include "sql/once/latest.h"
 #include "sql/once/step.h"
 #include "sql/once/topic.h"
 
-/* What the rows stand for. All zero: there are no rows. */
+/* Says which records of the topic a table's copy has read. All zero means that the copy has no rows. */
 struct once_contents {
     struct uuid topic_id;
-    VECTOR(struct sql_range) read; /* by partition: from the log's start to the next offset */
-    bool is_whole;                 /* they have reached the end of the topic once */
-    /* The wall time at which they last had all records. Until they are whole: at which they were begun. */
+    /* For each partition, the range from the log's start to the next offset to read. */
+    VECTOR(struct sql_range) read;
+    bool is_whole; /* the copy has reached the end of the topic at least once */
+    /* The wall-clock time at which the copy last had all records of the topic. Until `is_whole` is set, the
+     * time at which the copy was begun. */
     int64_t time_ms;
     struct once_losses losses;
 };
 
 struct once_copy_file {
-    /* The caller sets these fields, and zeroes the others. */
+    /* The caller sets these three fields, and zeroes the others. */
     struct heap *heap;
-    const char *path;    /* NULL: a temporary file */
-    struct slice source; /* as sql_source_save() writes it */
+    const char *path;    /* NULL for a temporary file */
+    struct slice source; /* the table's declaration, as sql_source_save() writes it */
 
     struct once_database database;
     struct once_latest latest;
-    struct once_contents contents; /* the caller keeps it in step with the rows */
+    struct once_contents contents; /* the caller updates this whenever it changes the rows */
 
     /* ---- copy_file.c's own ---- */
     sqlite3_io_methods checked_methods;
     const sqlite3_io_methods *plain_methods;
-    bool is_saved; /* once */
+    bool is_saved; /* the file has been saved at least once */
     char boot_id[SYSTEM_BOOT_ID_MAX];
 };
 
-/* Continues the file, or replaces it with an empty one if it is of no use. No other copy may have it open. */
+/* Opens the existing file, or replaces it with an empty file if it is unusable. No other copy of a table may
+ * have the file open. */
 void once_copy_file_open(struct once_copy_file *f);
 void once_copy_file_clear(struct once_copy_file *f);
 void once_copy_file_save(struct once_copy_file *f);
-void once_copy_file_close(struct once_copy_file *f); /* saves it */
+void once_copy_file_close(struct once_copy_file *f); /* Saves the file, and closes it. */

@@ -1,20 +1,26 @@
-/* Resolves the names of a query, checks its types, and builds its steps. plan.c has the clauses of SELECT, plan_from.c the sources and
- * conditions, and plan_terms.c the expressions.
+/* The planner of one-time queries: resolves a query's names, checks its types, and builds its tree of steps
+ * (step.h). plan.c handles the clauses of SELECT, plan_from.c the sources and conditions, and plan_terms.c
+ * the expressions. A *slot* is an index into the one row that all steps share.
  *
- * Memory: all lies in the query's arena. Planning ends with an error if that, or the number of steps or slots, grows too much.
- * Always: slots are numbered in the order of planning. So a subquery's own are higher than those that it reads of outer queries. */
+ * Memory: everything is allocated in the query's arena. Planning fails if that arena, or the number of steps
+ *         or slots, grows too large.
+ * Always: slots are numbered in the order of planning. So a subquery's own slots have higher numbers than the
+ *         slots of outer queries that the subquery reads. */
 #pragma once
 #include "sql/once/step.h"
 
-/* Where a SELECT stands. At the top, only the first two fields are set. */
+/* The surroundings of a SELECT within the whole query. For the outermost SELECT, only the first two fields
+ * are set. */
 struct once_setting {
     struct once_query *query;
     struct sql_error *error;
     const struct sql_scope *outer;
-    const struct once_with *with;   /* the last query of WITH that it sees */
-    struct once_subquery *subquery; /* the innermost one in an expression around it */
-    int outer_slots;                /* how many slots there were before that */
-    int depth;                      /* of the trees of WITH that it is in */
+    const struct once_with *with;   /* the last query of a WITH clause that this SELECT can refer to */
+    struct once_subquery *subquery; /* the innermost subquery of an expression that contains this SELECT */
+    /* How many slots existed before `subquery` began; lower slots belong to outer queries. */
+    int outer_slots;
+    /* The summed depths of the syntax trees of the WITH queries that contain this SELECT. */
+    int depth;
 };
 
 struct once_with {
@@ -31,32 +37,35 @@ bool once_plan(struct once_setting at, const struct sql_select *select, struct o
 
 /* ---- within the planner ---- */
 
-/* One SELECT while it is planned. */
+/* The state of one SELECT while it is planned. */
 struct once_block {
-    struct sql_scope scope; /* first, for its callback */
+    struct sql_scope scope; /* must be the first field, so that the scope's callback can find the block */
     struct once_setting at;
     const struct sql_select *select;
-    struct once_step *step;  /* the last one so far */
-    struct once_slots times; /* the ROWTIME of each source that is no table */
-    struct sql_items items;  /* without stars */
+    struct once_step *step;  /* the last step that has been planned so far */
+    struct once_slots times; /* the slots with the ROWTIME of each source that isn't a table */
+    struct sql_items items;  /* the SELECT list, with its stars expanded */
     int first_slot;
 
-    struct once_step *group, *explode; /* NULL: none yet */
-    int first_grouped_slot; /* of the block's slots before this one, only the keys outlast the grouping */
-    /* Expressions whose values are in slots: terms of GROUP BY, and calls. */
+    /* The steps for GROUP BY and for table functions; NULL until they are needed. */
+    struct once_step *group, *explode;
+    /* The first slot after GROUP BY; of this SELECT's earlier slots, only the group's keys remain
+     * readable. */
+    int first_grouped_slot;
+    /* Expressions whose values some step already puts into slots: the terms of GROUP BY, and calls. */
     VECTOR(struct once_known {
         const struct sql_node *node;
         int slot;
     })
     known;
-    /* What the expression that is being compiled may have. */
+    /* Which constructs are allowed in the expression that is being compiled. */
     struct once_clause {
         bool is_grouped, has_aliases, has_over, has_table_functions;
     } clause;
 };
 
 bool once_check_limits(const struct once_setting *at, struct slice place);
-bool once_plan_from(struct once_block *b); /* and WHERE */
+bool once_plan_from(struct once_block *b); /* Plans the FROM clause and the WHERE clause. */
 
 bool once_supply(struct sql_scope *scope, const struct sql_node *node, const struct sql_expression **out,
                  struct sql_error *e);
@@ -64,7 +73,8 @@ struct once_term once_make_term(const struct once_setting *at, const struct sql_
 bool once_compile(struct once_block *b, const struct sql_node *node, struct once_term *out);
 bool once_compile_condition(struct once_block *b, const struct sql_node *node, struct once_term *out);
 void once_set_order(struct once_term *key, const struct sql_order_term *order);
-/* Casts both terms to one type. `place` is for the error. */
+/* Casts both terms to their common type. `place` is the text that an error points to. */
 bool once_unify(const struct once_setting *at, struct once_term *x, struct once_term *y, struct slice place);
-/* Sets *index to the item that has this name, or to -1. */
+/* Sets *index to the item of the SELECT list whose alias `node` names, or to -1. Fails if the name is
+ * ambiguous. */
 bool once_find_alias(const struct once_block *b, const struct sql_node *node, int *index);

@@ -1,16 +1,20 @@
-/* One-time queries, which include ksqlDB's pull queries. SQLite stores, sorts and indexes; every value comes from our expressions.
+/* Runs one-time queries: SELECTs without EMIT, which end by themselves. They include ksqlDB's pull queries.
+ * SQLite only stores, sorts and indexes rows; every value is computed by weir's own expressions.
  *
- * Always: a query sees the committed records that its topics had when it began. A notice says how many didn't fit. */
+ * Always: a query sees the committed records that its topics had when the query began. A notice tells the
+ *         user how many records couldn't be decoded. */
 #pragma once
 #include "sql/formats/source.h"
 #include "sql/types/output.h"
 
-/* Copies of tables that follow their topics, so that a server finds a key without reading the topic. Any thread may use it. */
+/* Local copies of tables, which are kept up to date from their topics, so that a SQL server can look up a key
+ * without reading the topic. Any thread may use the cache. */
 struct sql_table_cache;
-/* It forks the cluster. All files in the directory become its own. `directory` NULL: temporary files. */
+/* Creates the cache, which makes its own handles of `cluster` with sql_cluster_fork(). The cache owns all
+ * files in `directory`. If `directory` is NULL, the cache uses temporary files. */
 struct sql_table_cache *sql_table_cache_new(struct heap *heap, struct sql_cluster *cluster,
                                             const char *directory);
-void sql_table_cache_drop(struct sql_table_cache *cache); /* NULL is fine */
+void sql_table_cache_drop(struct sql_table_cache *cache); /* `cache` may be NULL */
 
 #define SQL_OLD_ROWS "ksql.query.pull.enable.standby.reads"
 
@@ -19,14 +23,17 @@ struct sql_once {
     struct sql_cluster *cluster;
     struct sql_resolver *resolver;
     struct sql_output *output;
-    struct sql_table_cache *cache;                        /* NULL: none */
-    bool (*before_scan)(void *user, struct sql_error *e); /* as in struct sql_options */
+    struct sql_table_cache *cache; /* NULL if there are no local copies of tables */
+    /* Is called before the query reads its topics; see struct sql_options. */
+    bool (*before_scan)(void *user, struct sql_error *e);
     void *user;
-    bool accepts_old_rows; /* of a copy, while the cluster is unavailable */
+    /* While the cluster is unavailable, the query may read a table's local copy that is out of date. */
+    bool accepts_old_rows;
 };
 bool sql_once_run(const struct sql_once *o, const struct sql_select *select, struct sql_error *e);
-/* False if it reads only the pseudo columns of one source. */
+/* Returns false if the query reads only pseudo columns, such as ROWTIME, of a single source. The topic then
+ * needn't be sampled to infer its columns. */
 bool sql_select_needs_sample(const struct sql_select *s);
-/* Only checks the query. Returns its steps as lines of text. */
+/* Checks and plans the query without running it. Returns the query's steps as lines of text. */
 const char *sql_once_explain(const struct sql_once *o, struct arena *a, const struct sql_select *select,
                              struct sql_result *result, struct sql_error *e);

@@ -1,18 +1,23 @@
-/* A one-time query is a tree of steps, each of which pulls rows from its inputs. A step that must remember rows gives them to SQLite as
- * packed values, with a statement of its own. So neither the result nor the cost depends on SQLite's types or its choice of a plan.
+/* A one-time query runs as a tree of *steps*, such as scan, filter, join and sort. Each step pulls rows from
+ * its input steps.
+ * All steps share one row, which is an array of values. A *slot* is an index into that row. A *term* is a
+ * compiled expression. To *pack* values is to encode them with sql_value_pack().
+ * A step that must remember rows stores them in SQLite as packed values, with a statement of its own. So
+ * neither the result nor the cost depends on SQLite's types or on its query planner.
  *
- * Memory: all steps share one row. A step sets its own slots, and their values last until it is asked for its next row. It sets the
- *         slots of an input only after that input has ended. What grows with the topics is in SQLite's files.
- * Order:  build the tree; once_complete(); once_start(); once_next() until it is false; once_stop(). Only the steps of a correlated
- *         subquery start again, and those that read a topic in slices.
- * Errors: the first one stays in the query's database, and no step has a row after it. */
+ * Memory: a step sets its own slots, and their values last until the step is asked for its next row. A step
+ *         sets the slots of an input only after that input has ended. Data that grows with the topics is kept
+ *         in SQLite's files.
+ * Order:  build the tree; once_complete(); once_start(); once_next() until it returns false; once_stop(). A
+ *         step is started again only if it belongs to a correlated subquery, or reads a topic in slices.
+ * Errors: the first error stays in the query's database, and no step returns a row after it. */
 #pragma once
 #include "sql/once/database.h"
 #include "sql/once/query.h"
 
 struct once_slot {
     const struct sql_type *type;
-    /* One of these two sets it. */
+    /* The slot's value is set by either this step or the subquery below. */
     const struct once_step *producer;
     struct once_subquery *subquery;
     bool is_key;
@@ -22,20 +27,21 @@ struct once_slots {
     VECTOR(int);
 };
 
-/* Records or expressions that have failed without failing the query. */
+/* Counts the records or expressions that have failed without failing the query, and keeps the first error. */
 struct once_misfits {
     int64_t count;
     struct sql_error first;
 };
 
-/* What the rows of a topic lack. */
+/* Counts the records of a topic whose data is missing from the query's rows, wholly or in part. */
 struct once_losses {
-    struct once_misfits skipped;    /* records that don't fit */
-    struct once_misfits incomplete; /* records with a field that no column has */
+    struct once_misfits skipped;    /* records that couldn't be decoded */
+    struct once_misfits incomplete; /* records with a field for which there is no column */
 };
 
 struct once_query {
-    struct sql_context context; /* first, for its callback */
+    /* Must be the first field, so that the context's callback can find the query. */
+    struct sql_context context;
     const struct sql_once *o;
     struct arena *arena;
     VECTOR(struct once_slot) slots;
@@ -49,27 +55,31 @@ struct once_query {
     struct once_misfits failed_terms;
     struct {
         bool has_aggregates;
-        unsigned differing; /* the rules that have made a difference */
+        /* A bit for each of ksqlDB's rules that has made the result differ from standard SQL. */
+        unsigned differing;
         struct slice places[SQL_KSQL_RULES];
-    } standard; /* standard.h */
+    } standard; /* the state of standard.h */
     struct sql_progress progress;
     int64_t progress_due_ms;
-    unsigned calls; /* of once_next() */
+    unsigned calls; /* counts the calls of once_next() */
 };
 
-/* An expression, with all that a step must know about it. */
+/* A compiled expression, with all that a step must know about it. */
 struct once_term {
     const struct sql_expression *expression;
-    int slot;                                  /* if the expression is just that; else -1 */
-    const struct sql_type *cast;               /* NULL: it keeps its type */
-    VECTOR(struct once_subquery *) subqueries; /* they run before the expression */
-    struct once_slots reads;                   /* without the slots of outer queries */
-    bool is_correlated;                        /* it reads those too */
+    /* If the expression only reads one slot of the row, that slot; otherwise -1. */
+    int slot;
+    const struct sql_type *cast; /* the type to which the value is cast; NULL for no cast */
+    /* The expression's subqueries, which run before it is evaluated. */
+    VECTOR(struct once_subquery *) subqueries;
+    /* The slots that the expression reads, except those of outer queries. */
+    struct once_slots reads;
+    bool is_correlated; /* the expression also reads slots of outer queries */
 
-    /* As a key: */
+    /* These fields apply if the term is a key for sorting, grouping or joining. */
     bool is_descending;
     bool null_is_largest;
-    bool rejects_null, rejects_failure; /* such a row has no key */
+    bool rejects_null, rejects_failure; /* a row gets no key if the term is NULL, or if the term fails */
 };
 struct once_terms {
     VECTOR(struct once_term);
@@ -78,22 +88,23 @@ struct once_terms {
 struct once_subquery {
     const struct sql_node *node;
     struct once_step *step;
-    struct once_term column, sought; /* `sought` IN (SELECT `column` …) */
-    struct once_slots parameters;    /* what it reads of outer queries */
-    int slot;                        /* for its result */
+    struct once_term column, sought; /* for IN, the two sides of: `sought` IN (SELECT `column` …) */
+    struct once_slots parameters;    /* the slots of outer queries that the subquery reads */
+    int slot;                        /* the slot that gets the subquery's result */
     bool is_complete;
     struct once_results *results;
 };
 
 struct once_kind {
     const char *name;
-    size_t size;       /* of the struct that begins with the step */
-    bool hides_inputs; /* its rows have only its own slots */
+    size_t size;       /* the size of this kind's struct, which begins with a struct once_step */
+    bool hides_inputs; /* later steps can read only this step's own slots, and not those of its inputs */
     bool (*next)(struct once_step *s);
-    /* These may be NULL. */
-    void (*complete)(struct once_step *s); /* comes when it is known which of its slots are needed */
-    void (*start)(struct once_step *s);    /* NULL: it just starts the left input */
-    void (*stop)(struct once_step *s);     /* may come at any time, and more than once */
+    /* The callbacks below may be NULL. */
+    /* Is called once it is known which of the step's slots are needed. */
+    void (*complete)(struct once_step *s);
+    void (*start)(struct once_step *s); /* if NULL, starting the step just starts its left input */
+    void (*stop)(struct once_step *s);  /* may be called at any time, and more than once */
     void (*describe)(const struct once_step *s, struct bytes *out);
 };
 
@@ -101,14 +112,14 @@ struct once_step {
     const struct once_kind *kind;
     struct once_query *query;
     struct once_input {
-        struct once_step *step;    /* NULL: none */
+        struct once_step *step;    /* NULL if there is no input on this side */
         struct once_terms keys;    /* the expressions that sort or match this input's rows */
-        struct once_slots carried; /* those of its slots that `terms` or later steps need */
+        struct once_slots carried; /* the input's slots that the step's `terms` or later steps need */
     } left, right;
     struct once_terms terms;
     struct once_slots slots;
     bool has_correlated_term;
-    struct arena values; /* once_next() resets it */
+    struct arena values; /* memory for the values of the step's current row; once_next() resets it */
     struct bytes key;
 };
 
@@ -125,37 +136,46 @@ struct once_call {
 void *once_step_new(struct once_query *q, const struct once_kind *kind, struct once_step *input);
 int once_slot_new(struct once_query *q, struct once_step *producer, const struct sql_type *type);
 bool once_slots_have(const struct once_slots *slots, int slot);
-struct once_slots once_need_slots(struct once_query *q, struct once_slots slots); /* returns them */
+/* Marks the slots as needed, and returns `slots`. */
+struct once_slots once_need_slots(struct once_query *q, struct once_slots slots);
 struct once_term once_slot_term(struct once_query *q, int slot);
 const struct sql_type *once_term_type(const struct once_term *term);
 void once_add_term(struct once_step *s, struct once_terms *list, const struct once_term *term);
 bool once_is_correlated(const struct once_step *s);
-bool once_provides(const struct once_step *s, const struct once_term *term); /* all that the term reads */
-/* Finds out what each step must decode, compute and carry. Mark the slots of the result as needed before. */
+/* Returns true if the step, or a step below it, sets every slot that the term reads. */
+bool once_provides(const struct once_step *s, const struct once_term *term);
+/* Finds out which slots each step of the tree must decode, compute and pass on. Before the call, mark the
+ * slots of the query's result as needed. */
 void once_complete(struct once_step *s);
 
 /* ---- running ---- */
 
 void once_start(struct once_step *s);
 bool once_next(struct once_step *s);
-void once_stop(struct once_step *s); /* with its inputs; NULL is fine */
+void once_stop(struct once_step *s); /* Stops the step and its inputs. `s` may be NULL. */
 
-bool once_goes_on(struct once_query *q);                  /* false: it is interrupted, or has failed */
-bool once_tick(struct once_query *q);                     /* the same, and it reports the progress */
-bool once_check_size(struct once_query *q, size_t bytes); /* of what one step holds for one row */
+/* Returns false if the query is interrupted or has failed. */
+bool once_goes_on(struct once_query *q);
+/* Like once_goes_on(), and also reports the query's progress. */
+bool once_tick(struct once_query *q);
+/* Fails the query if `bytes`, which one step holds for one row, is too much. */
+bool once_check_size(struct once_query *q, size_t bytes);
 bool once_fail(struct once_query *q, struct slice place, const char *message);
 void once_count_misfit(struct once_misfits *m, const struct sql_error *why);
-struct once_database *once_database(struct once_query *q); /* opens it at the first use */
+/* Returns the query's database, and opens it at the first use. */
+struct once_database *once_database(struct once_query *q);
 
-/* False: the expression has failed, which is counted, and its value is NULL. */
+/* Evaluates the term on the current row. If the evaluation fails, the function counts the failure, sets *out
+ * to SQL's NULL, and returns false. */
 bool once_evaluate(struct once_query *q, const struct once_term *term, struct arena *a,
                    struct sql_value *out);
 bool once_terms_hold(struct once_step *s);
 void once_subquery_run(struct once_subquery *subquery, struct arena *a);
-/* The latest; INT64_MIN: all are NULL. */
+/* Returns the latest of the timestamps in the slots `times`, or INT64_MIN if all of them are NULL. */
 int64_t once_row_time(const struct once_query *q, const struct once_slots *times);
 
-/* Into s->key; false: a term rejects the row. */
+/* Evaluates the terms `keys` on the current row, and encodes their values into s->key. Returns false if a
+ * term with `rejects_null` or `rejects_failure` rejects the row. */
 bool once_pack_key(struct once_step *s, const struct once_terms *keys);
 struct slice once_pack_slots(struct once_query *q, const struct once_slots *slots);
 bool once_unpack(struct once_query *q, struct arena *a, struct slice *rest, const struct sql_type *type,
@@ -165,42 +185,49 @@ bool once_unpack_slots(struct once_step *s, const struct once_slots *slots, stru
 /* ---- the kinds of steps; scan.h has one more ---- */
 
 extern const struct once_kind once_single_row;
-extern const struct once_kind once_filter;  /* passes the rows for which all terms hold */
-extern const struct once_kind once_compute; /* has a slot for each term */
+extern const struct once_kind once_filter;  /* passes on the rows for which all its terms are true */
+extern const struct once_kind once_compute; /* evaluates each of its terms into a slot */
 
-/* Repeats each row for the results of table functions, side by side. Adding a call returns its slot. */
+/* Creates the step for table functions such as EXPLODE. The step repeats each row once for each result, and
+ * puts the results of several functions side by side. once_explode_add() adds a call, and returns the slot of
+ * its result. */
 struct once_step *once_explode_new(struct once_query *q);
 int once_explode_add(struct once_step *s, const struct once_call *call);
-/* Repeats each row for its tumbling or hopping windows. Its two slots are their bounds. */
+/* Creates a step that repeats each row for each tumbling or hopping window that contains the row. The step's
+ * two slots get the window's start and end. */
 struct once_step *once_windows_new(struct once_step *input, const struct sql_window *window,
                                    struct once_slots times);
 struct once_step *once_limit_new(struct once_step *input, int64_t offset, int64_t limit);
 
-/* The slots of these two get the values of their first keys. The sort is stable. SQL_SINGLE means DISTINCT. */
+/* These two functions create a stable sort, and a step for UNION, INTERSECT or EXCEPT (for DISTINCT if `how`
+ * is SQL_SINGLE). In both steps, slot i gets the value of key i. */
 struct once_step *once_sort_new(struct once_step *input, int64_t limit);
 struct once_step *once_combine_new(struct once_step *left, struct once_step *right, enum sql_combination how);
 /* Registers the virtual table through which SQLite reads the rows of a step's inputs. */
 int once_register_inputs(sqlite3 *connection);
 
-/* Pairs the rows whose keys are equal, and for which all terms hold. */
+/* The join step, which pairs the left and right rows whose keys are equal, and for which all the step's terms
+ * are true. */
 extern const struct once_kind once_join;
 struct once_pairing {
-    bool keeps_left, keeps_right; /* even without a partner */
+    bool keeps_left, keeps_right; /* for an outer join: the side's rows are kept even without a match */
     struct sql_within within;
     struct once_slots left_times, right_times;
 };
 struct once_step *once_join_new(struct once_step *left, struct once_step *right,
                                 const struct once_pairing *pairing);
 const struct once_pairing *once_join_pairing(const struct once_step *s);
-/* Joins a single row with the input. So the input runs only once, however often the result starts. */
+/* Creates a step that stores the rows of `input`, by joining them with a single row. So `input` runs only
+ * once, however often the new step is started. */
 struct once_step *once_store_new(struct once_step *input);
 
-/* Its slots are the keys, the bounds of a session if `gap_ms` isn't 0, and the aggregates. A key that is a slot stays in it. */
+/* Creates the step for GROUP BY. Its slots are the keys, then the bounds of a session window if `gap_ms`
+ * isn't 0, and then the aggregates. A key that only reads a slot keeps that slot. */
 struct once_step *once_group_new(struct once_step *input, const struct once_terms *keys, int64_t gap_ms,
                                  struct once_slots times);
 int once_group_add(struct once_step *s, const struct once_call *call);
 
-/* A call with OVER, whose result is the step's slot. */
+/* Creates the step for one function call with OVER. The step's only slot gets the call's result. */
 struct once_step *once_over_new(struct once_step *input, const struct sql_node *node,
                                 const struct once_call *call, const struct once_terms *partition,
                                 const struct once_terms *order, struct sql_error *e);

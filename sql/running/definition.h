@@ -1,44 +1,54 @@
-/* All that a process needs to run a persistent query. It has its own copies of its sources, so its columns and types are fixed. */
+/* The definition of a persistent query has all that a process needs to run the query. The definition has its
+ * own copies of the query's streams and tables, so the query's columns and types never change under it. */
 #pragma once
 #include "sql/flow/plan.h"
 
-enum { SQL_GAP_NAME_LEN = 8 }; /* in hex digits */
+enum { SQL_GAP_NAME_LEN = 8 }; /* the number of hex digits in the name of a gap in the input (gap.h) */
 
 struct sql_start {
     int input;
     struct sql_offset at;
 };
 struct sql_definition {
-    const char *id;           /* such as CTAS_TOTALS_3 */
-    const char *state_topic;  /* also its transactional id; CREATE OR REPLACE keeps both names */
-    const char *text;         /* CREATE … AS SELECT or INSERT INTO … SELECT, without variables */
-    const char *creator;      /* a principal; NULL: the cluster has no logins */
-    const char *creator_host; /* its address, because ACLs may name hosts */
-    struct sql_fields types;  /* of CREATE TYPE */
+    const char *id; /* such as CTAS_TOTALS_3 */
+    /* The topic that stores the query's state, and also its transactional id; CREATE OR REPLACE keeps this
+     * name and `id`. */
+    const char *state_topic;
+    /* The CREATE … AS SELECT or INSERT INTO … SELECT, with its variables replaced. */
+    const char *text;
+    const char *creator;      /* the principal who created the query; NULL if the cluster has no logins */
+    const char *creator_host; /* the creator's address, because ACLs may name hosts */
+    struct sql_fields types;  /* the types from CREATE TYPE that the text may use */
     VECTOR(const struct sql_source *) inputs; /* in the order of FROM */
     const struct sql_source *sink;
-    bool has_narrow_types;      /* as in struct sql_context; a query that replaces another inherits it */
-    struct properties settings; /* those of SET that concern it */
-    /* With 'auto.offset.reset' = 'latest': where its streams ended when it was created. Other partitions are read from their start. */
+    /* See struct sql_context; a query that replaces another query inherits the flag. */
+    bool has_narrow_types;
+    struct properties settings; /* the settings from SET that affect the query */
+    /* With 'auto.offset.reset' = 'latest': the end offsets of the input streams when the query was created.
+     * The query starts there. Partitions that aren't listed are read from their start. */
     VECTOR(struct sql_start) starts;
-    const char *accepted_gap; /* the name in its last RESUME … ACCEPT GAP (gap.h); NULL: none */
+    /* The name of the gap in the query's last RESUME … ACCEPT GAP (gap.h); NULL if there was none. */
+    const char *accepted_gap;
 };
 
-/* Parses and plans the text with the definition's own sources. */
+/* Parses and plans the definition's text, using the definition's own copies of the streams and tables. */
 const struct sql_plan *sql_definition_plan(const struct sql_definition *d, struct sql_context *context,
                                            struct sql_error *e);
 
-/* Fails with the reason unless `later` can continue the state and the results of `earlier`: for CREATE OR REPLACE, or an edited file. */
+/* Checks that the query `later` can continue the state and the results of the query `earlier`, and otherwise
+ * fails with the reason. This is needed for CREATE OR REPLACE, and after a file of queries was edited. */
 bool sql_definition_may_replace(struct heap *heap, const struct sql_definition *earlier,
                                 const struct sql_definition *later, struct sql_error *e);
 bool sql_is_insert_query(const struct sql_definition *d);
 bool sql_definition_feeds(const struct sql_definition *writer, const struct sql_definition *reader);
 bool sql_starts_at_end(const struct properties *settings);
-/* Fills `starts` from its inputs, if its settings have 'auto.offset.reset' = 'latest'. */
+/* If the query's settings have 'auto.offset.reset' = 'latest', fills d->starts with the current end offsets
+ * of the input streams. */
 bool sql_definition_find_starts(struct sql_cluster *c, struct arena *a, struct sql_definition *d,
                                 struct sql_error *e);
 
 struct sql_definition *sql_definition_copy(struct arena *a, const struct sql_definition *d);
-/* The stored form. Loading checks it as hostile input. */
+/* These two functions write a definition as JSON, and read it back. Loading doesn't trust the JSON, and
+ * validates all of it. */
 void sql_definition_save(struct json *j, const char *name, const struct sql_definition *d);
 struct sql_definition *sql_definition_load(struct arena *a, const struct doc *saved, struct sql_error *e);

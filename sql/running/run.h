@@ -1,7 +1,9 @@
-/* Feeds a flow from topics, merged by time, and takes its changes to a client or a topic.
+/* Runs push queries and persistent queries. This module reads a query's input topics, merged by time, feeds
+ * the rows to the query's operators, and delivers the results to a client or a topic.
  *
- * Loop:   the thread of the cluster's handle.
- * Always: a persistent query commits its results, state, positions and lines of the processing log in one transaction (store.h). */
+ * Loop:   the thread that uses the `struct sql_cluster`.
+ * Always: a persistent query commits its results, its state, its input offsets and its entries of the
+ *         processing log in one transaction (store.h). */
 #pragma once
 #include "sql/common/report.h"
 #include "sql/running/definition.h"
@@ -10,34 +12,41 @@
 struct sql_runner {
     struct heap *heap;
     struct sql_cluster *cluster;
-    struct sql_output *output; /* a persistent query gives it only notices */
-    const char *service_id;    /* names the processing log */
-    const char *state_dir;     /* NULL: temporary files */
-    bool wants_every_change;   /* as in flow.h; so does the setting 'cache.max.bytes.buffering' = '0' */
-    bool hides_old_rows;       /* a push query of tables shows only the changes that come after its start */
+    struct sql_output *output; /* a persistent query sends only notices to this output, and no rows */
+    const char *service_id;    /* decides the name of the processing log's topic */
+    const char *state_dir;     /* the directory for the state's files; NULL for temporary files */
+    /* don't combine several changes of a group into one; the setting 'cache.max.bytes.buffering' = '0' has
+     * the same effect. */
+    bool wants_every_change;
+    bool hides_old_rows; /* a push query of tables shows only the changes that come after its start */
 };
 
-/* Runs a push query until its LIMIT, an interruption or an error. `settings` are those of SET. */
+/* Runs a push query until it reaches its LIMIT, is interrupted, or fails. `settings` has the values of the
+ * session's SET statements. */
 bool sql_push_run(const struct sql_runner *r, const struct sql_select *select, struct sql_resolver *resolver,
                   const struct properties *settings, struct sql_error *e);
 
-/* A persistent query. The definition must outlive it, and its sink's topic must exist. */
+/* A task runs one persistent query. The query's definition must outlive the task, and the topic for the
+ * query's results must exist. */
 struct sql_task;
 struct sql_task *sql_task_open(const struct sql_runner *r, const struct sql_definition *d,
                                struct sql_error *e);
 enum sql_step {
     SQL_STEP_BUSY,
-    SQL_STEP_IDLE,   /* all that has arrived is committed: sleep a little */
-    SQL_STEP_FAILED, /* close it; after a retriable error it may be opened again */
+    /* All input that has arrived is processed and committed; the caller should sleep a little. */
+    SQL_STEP_IDLE,
+    SQL_STEP_FAILED, /* the caller must close the task; after a retriable error, it may open the task again */
 };
 enum sql_step sql_task_step(struct sql_task *t, struct sql_error *e);
-void sql_task_close(struct sql_task *t); /* NULL is fine */
+void sql_task_close(struct sql_task *t); /* `t` may be NULL */
 
-/* Finds the definition with which a headless query first ran, so that its inputs needn't be inferred again. *out NULL: it has never run.
- * It doesn't disturb a process that runs the query. */
+/* Finds the definition with which a query from a file (a headless query) first ran, so that the columns of
+ * its inputs needn't be inferred again. Sets *out to NULL if the query has never run. The call doesn't
+ * disturb a process that is running the query. */
 bool sql_task_recall(struct sql_cluster *c, struct arena *a, const char *state_topic, const char *sink_topic,
                      const struct sql_definition **out, struct sql_error *e);
 
-/* Runs the queries of a file until an interruption, or until one of them can't go on. Each may read the results of those before it. */
+/* Runs the persistent queries of a file until they are interrupted, or until one of them can't go on. Each
+ * query may read the results of the queries before it. */
 bool sql_tasks_run(const struct sql_runner *r, const struct sql_definition *const *definitions, int n,
                    struct sql_error *e);

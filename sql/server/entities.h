@@ -1,4 +1,5 @@
-/* Writes what SHOW, DESCRIBE and EXPLAIN have found as the entities of ksqlDB's REST API. Pure. */
+/* Writes the results of SHOW, DESCRIBE and EXPLAIN as the JSON objects ("entities") of ksqlDB's REST API.
+ * This module does no I/O. */
 #pragma once
 #include "sql/common/report.h"
 #include "sql/statements/request.h"
@@ -8,10 +9,11 @@ struct sql_entity {
     struct arena *arena;
     const struct sql_statement *statement;
     const struct sql_outcome *outcome;
-    struct sql_reports reports; /* of the queries that the outcome names */
+    struct sql_reports reports; /* the status reports of the queries that `outcome` names */
 };
 
-/* These write members of an open object, beginning with "@type". */
+/* These four functions write members into a JSON object that the caller has opened. The first member is
+ * "@type". */
 void sql_entity_write_list(const struct sql_entity *x);
 void sql_entity_write_source(const struct sql_entity *x);
 void sql_entity_write_function(const struct sql_entity *x);

@@ -1,9 +1,11 @@
-/* Checks the name and the password of HTTP Basic by logging in to the cluster with them.
+/* Authenticates the SQL server's callers. The user name and password of HTTP Basic are checked by logging in
+ * to the Kafka cluster with them.
  *
- * Loop:   the server's. Another loop may create and drop it.
- * Memory: from the request's arena, and the cache of net/http/login.h.
- * Always: 1. a password that was changed or deleted stops working within SQL_LOGIN_CACHE_MS
- *         2. a wrong one is refused after half a second, and an address has at most four tries at a time */
+ * Loop:   the HTTP server's loop. Another loop may create and drop the `struct sql_logins`.
+ * Memory: comes from the request's arena, and from the cache of net/http/login.h.
+ * Always: 1. A password that was changed or deleted stops working within SQL_LOGIN_CACHE_MS.
+ *         2. A wrong password is refused after half a second, and each client address has at most four
+ *            attempts at a time. */
 #pragma once
 #include "net/client/client.h"
 #include "net/http/login.h"
@@ -11,11 +13,12 @@
 enum { SQL_LOGIN_CACHE_MS = 30000 };
 
 struct sql_logins;
-/* Takes the options of the server's own client, which has a login. */
+/* `own` has the options of the server's own Kafka client, which must have a login. */
 struct sql_logins *sql_logins_new(const struct client_options *own);
-void sql_logins_stop(struct sql_logins *all); /* refuses the requests that wait */
-void sql_logins_drop(struct sql_logins *all); /* after the last request */
+void sql_logins_stop(struct sql_logins *all); /* Refuses the requests that still wait for their login. */
+void sql_logins_drop(struct sql_logins *all); /* Call it after the last request has ended. */
 
-/* For admit(): either refuses the request or calls `done`, perhaps inside this call. */
+/* Checks a request's login, from the HTTP server's admit() callback. Either refuses the request or calls
+ * `done`, perhaps before returning. */
 void sql_log_in(struct sql_logins *all, struct http_request *r,
                 void (*done)(struct http_request *r, const char *principal));

@@ -1,14 +1,15 @@
-/* The handlers of ksqlDB's REST API, and what they share: the arguments in a request's body, and the form of errors.
+/* The handlers of ksqlDB's REST API, and what the handlers share: reading the arguments in a request's body,
+ * and the form of error responses.
  *
- * Loop: a worker's thread, unless a function has no job. */
+ * Loop: a function that takes a `struct sql_job` runs on that job's worker thread (workers.h). */
 #pragma once
 #include "sql/server/workers.h"
 
 #define SQL_REST_DELIMITED "application/vnd.ksqlapi.delimited.v1"
 
-enum { SQL_REST_BODY_MAX = 1 << 20 }; /* also of one line of /inserts-stream */
+enum { SQL_REST_BODY_MAX = 1 << 20 }; /* the largest request body, and the longest line of /inserts-stream */
 
-/* A code is the status of HTTP, and two more digits. */
+/* ksqlDB's error codes. Each is an HTTP status, followed by two more digits. */
 enum sql_rest_code {
     SQL_REST_BAD_REQUEST = 40000,
     SQL_REST_BAD_STATEMENT = 40001,
@@ -23,22 +24,27 @@ enum sql_rest_code {
 struct sql_rest_error {
     int code;
     const char *message;
-    const char *statement; /* NULL: no single one is to blame */
-    struct slice entities; /* the JSON of the statements before it, with commas between them */
+    const char *statement; /* the statement that has failed; NULL if no single statement is to blame */
+    struct slice entities; /* the JSON results of the statements before the failed one, separated by commas */
 };
-/* Describes the failure of a statement, with the line and column if they are known. `text` may be null. */
+/* Turns a statement's error into a REST error, with the line and column in `text` if they are known. `text`
+ * may be null. */
 struct sql_rest_error sql_rest_describe_error(struct sql_job *job, struct sql_error *e, struct slice text);
 void sql_rest_write_error(struct json *j, const char *name, struct sql_rest_error error);
-/* Makes it the response; returns false. */
+/* Makes the error the job's response. Always returns false. */
 bool sql_rest_fail(struct sql_job *job, struct sql_rest_error error);
 
-/* Gives the engine the request's settings and variables, and the catalog that it asks for. False: the response has an error. */
+/* Parses the request's body. Gives the job's engine the request's settings and variables, and the version of
+ * the catalog that the request asks for. If it returns false, the job's response already has the error. */
 bool sql_rest_read_arguments(struct sql_job *job, struct slice *statements);
-/* The same for the first line of /inserts-stream. */
+/* Like sql_rest_read_arguments(), for the first line of a request to /inserts-stream. Sets *target to the
+ * stream or table to write to. */
 bool sql_rest_read_target(struct sql_job *job, struct slice line, struct slice *target);
-/* For the endpoints whose default is SQL_REST_DELIMITED. */
+/* Returns true if the client accepts a response in the line format SQL_REST_DELIMITED. For the endpoints that
+ * have this format as their default. */
 bool sql_rest_accepts_lines(const struct sql_job *job);
-const char *sql_rest_statement_text(struct arena *a, struct slice text); /* with its semicolon */
+/* Returns the statement's text with its semicolon. */
+const char *sql_rest_statement_text(struct arena *a, struct slice text);
 
 void sql_rest_ksql(struct sql_job *job);
 void sql_rest_query(struct sql_job *job);

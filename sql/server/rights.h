@@ -1,9 +1,11 @@
-/* What a server's callers may do. The server reads and writes with its own login and stores no password, so it keeps a copy of the
- * cluster's ACLs, and decides as a broker would.
+/* Decides what the callers of a SQL server may do. The server reads and writes topics with its own login, and
+ * stores no caller's password. So the server keeps a copy of the cluster's ACLs, and authorizes each caller
+ * as a broker would.
  *
- * Loop:   any thread. `now_ms` is monotonic.
- * Always: nothing is allowed while the copy is missing or older than SQL_RIGHTS_MAX_AGE_MS, or while a user who is neither a server nor an
- *         admin could change the service's own topics. Such a user could store a query under any creator's name. */
+ * Loop:   any thread. `now_ms` is monotonic time.
+ * Always: nothing is allowed while the copy of the ACLs is missing or older than SQL_RIGHTS_MAX_AGE_MS. Nor
+ *         is anything allowed while a user who is neither a SQL server nor an admin could change the SQL
+ *         service's internal topics. Such a user could store a query under any creator's name. */
 #pragma once
 #include "proto/schema/DescribeAcls.h"
 #include "sql/statements/request.h"
@@ -11,22 +13,26 @@
 enum { SQL_RIGHTS_MAX_AGE_MS = 30000 };
 
 struct sql_rights;
-/* `servers` are their principals, as in "User:a;User:b". `prefix` begins the names of the service's topics. Both are borrowed. */
+/* `servers` lists the principals of the SQL servers, as in "User:a;User:b". `prefix` is the start of the
+ * names of the service's internal topics. Both strings must outlive the result. */
 struct sql_rights *sql_rights_new(struct heap *heap, const char *servers, const char *prefix);
 void sql_rights_drop(struct sql_rights *r);
 
 struct sql_access_rules {
-    const struct DescribeAclsResponse *acls; /* NULL: the cluster has no authorizer */
-    const char *super_users;                 /* NULL: none, or the broker hides them, as Kafka does */
+    const struct DescribeAclsResponse *acls; /* NULL if the cluster has no authorizer */
+    /* NULL if there are none, or if the broker hides the setting, as Kafka does. */
+    const char *super_users;
     enum { SQL_NO_ACL_DENIES, SQL_NO_ACL_ALLOWS, SQL_NO_ACL_UNKNOWN } without_acl;
 };
-/* Copies the rules. False: nothing is allowed now, and `e` advises the operator. */
+/* Replaces the server's copy of the ACLs by `rules`. Returns false if no caller may do anything under these
+ * rules; `e` then advises the operator. */
 bool sql_rights_update(struct sql_rights *r, const struct sql_access_rules *rules, int64_t now_ms,
                        struct sql_error *e);
 
-/* An error either is `is_denied`, or is `retriable` because nothing is allowed now. An admin has ALTER on the cluster. Without
- * a host, only denials for all hosts count. */
+/* Checks that `who` has this permission on the topic. On failure, `e` has `is_denied` if the user lacks the
+ * permission, or `retriable` if the server can't authorize anyone right now. SQL_RIGHT_ADMIN needs ALTER on
+ * the cluster. If `who` has no host, a DENY counts only if it applies to all hosts. */
 bool sql_rights_check(struct sql_rights *r, struct sql_identity who, enum sql_right right, const char *topic,
                       int64_t now_ms, struct sql_error *e);
 bool sql_rights_are_known(struct sql_rights *r, int64_t now_ms, struct sql_error *e);
-bool sql_rights_have_acls(struct sql_rights *r); /* false: the cluster has no authorizer */
+bool sql_rights_have_acls(struct sql_rights *r); /* Returns false if the cluster has no authorizer. */

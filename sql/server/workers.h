@@ -1,34 +1,42 @@
-/* Engines block, so each request that needs one becomes a job on a thread of its own. A worker keeps its engine and its connections for
- * later jobs.
+/* Runs the SQL server's HTTP requests on worker threads. A SQL engine blocks, so each request that needs an
+ * engine becomes a *job* on a thread of its own. A worker keeps its engine and its Kafka connections for
+ * later jobs. A *turn* is the permission to be one of the few requests that run at a time.
  *
- *   the loop:   sql_workers_admit() ─► a turn ─► the body ─► sql_workers_serve()     sends a piece         sends the rest
- *   a worker:                                                  └─► the handler ─► sql_job_flush() ─► … ─► returns
+ *   the loop:  sql_workers_admit() ─► a turn ─► the body ─► sql_workers_serve()
+ *   a worker:  the handler ─► sql_job_flush() ─► … ─► returns
+ *   the loop:                 sends a piece           sends the rest
  *
- * Memory: a job has one piece of its response. While the client doesn't read, the handler waits.
- * Always: 1. users take turns (net/http/queue.h), and a short request waits only for other short ones. A request is long from the moment
- *            at which it scans a topic, has SQL_SHORT_BYTES to send, has computed for SQL_SHORT_MS, or after that time begins a further
- *            statement or waits for its body. It then gives its turn back, and waits for one in a second queue. An endless request has a
- *            place of a third kind, until its client has the whole response
- *         2. a query is interrupted when its client leaves or hasn't read for a minute, or its caller may no longer read a topic
- *         3. a request that isn't endless is interrupted after `request_seconds`
- *         4. the caller pays for what its job has the brokers do (sql_cluster_work_for()) */
+ * Memory: a job holds only one piece of its response at a time. While the client doesn't read, the handler
+ *         waits.
+ * Always: 1. Users take turns (net/http/queue.h), and a short request waits only for other short requests. A
+ *            request becomes *long* when it scans a topic, has SQL_SHORT_BYTES to send, or has computed for
+ *            SQL_SHORT_MS. It also becomes long if, after SQL_SHORT_MS, it begins a further statement or
+ *            waits for its body. A long request gives its turn back, and waits for a turn in a second queue.
+ *            An *endless* request, such as a push query, holds one of SQL_ENDLESS_MAX places instead, until
+ *            its client has the whole response.
+ *         2. A query is interrupted when its client disconnects or hasn't read for a minute, or when its
+ *            caller may no longer read a topic.
+ *         3. A request that isn't endless is interrupted after `request_seconds`.
+ *         4. The work that a job causes on the brokers is charged to the job's caller
+ *            (sql_cluster_work_for()). */
 #pragma once
 #include "net/http/server.h"
 #include "sql/engine.h"
 #include "sql/server/rights.h"
 
-enum { SQL_TURNS = 64, SQL_WAITING_MAX = 256 }; /* of each queue */
+/* How many requests may run, and how many may wait, in each of the two queues (short and long requests). */
+enum { SQL_TURNS = 64, SQL_WAITING_MAX = 256 };
 enum { SQL_ENDLESS_MAX = 64, SQL_SHORT_BYTES = 1 << 20, SQL_SHORT_MS = 1000 };
 
-/* What all handlers share. Any thread may use its parts. */
+/* What all request handlers share. Any thread may use the objects that these fields point to. */
 struct sql_shared {
     struct heap *heap;
-    struct sql_cluster *cluster; /* only to fork it */
+    struct sql_cluster *cluster; /* is used only as the argument of sql_cluster_fork() */
     struct sql_options engine;
     struct sql_rights *rights;
     struct sql_commands *commands;
     bool has_logins;
-    int64_t request_seconds; /* 0: no limit */
+    int64_t request_seconds; /* the time limit for a request that isn't endless; 0 for no limit */
 };
 
 /* ---- on a worker ---- */
@@ -36,52 +44,65 @@ struct sql_shared {
 struct sql_job {
     const struct sql_shared *shared;
     struct sql_cluster *cluster;
-    struct sql_engine *engine; /* it has no settings yet, and checks the caller's rights */
-    struct arena arena;        /* until the handler returns; its heap counts for the limit on memory */
+    /* Begins each job without settings, and checks the permissions of the job's caller. */
+    struct sql_engine *engine;
+    /* Lasts until the handler returns; its heap counts towards the limit on memory. */
+    struct arena arena;
     const char *id, *principal;
     struct slice body;
     const char *accept;
-    /* The response. After a flush, its status is 200 and its type is fixed. */
+    /* The response. After the first flush that sends something, the status is 200, and the type can't
+     * change. */
     int status;
     const char *type;
     struct bytes out;
     bool has_flushed;
 };
 
-/* The `data` of a route. */
+/* A request handler. The `data` of an HTTP route points to one. */
 struct sql_handler {
     void (*run)(struct sql_job *job);
-    bool ends_with_client; /* else only a flush notices that the client has gone, so short work is finished */
+    /* Interrupt the job as soon as its client disconnects; otherwise only a flush notices that, so short work
+     * is finished. */
+    bool ends_with_client;
 };
 
-/* Sends and empties `out`, unless the request is short. Call it several times a second, for rules 1 and 2. */
+/* Sends and empties job->out, unless the request still counts as short. A handler must call it several times
+ * a second, because it also enforces rules 1 and 2 at the top of this file: it marks long requests, and
+ * interrupts those whose client or permission is gone. */
 void sql_job_flush(struct sql_job *job);
-/* The client hasn't read the last piece yet, so sql_job_flush() would wait before it sends another one. */
+/* Returns true if the client hasn't read the last piece of the response yet, so that sql_job_flush() would
+ * wait. */
 bool sql_job_is_client_behind(const struct sql_job *job);
-/* Call it before a statement runs. A push query or PRINT fails here if too many are running, and so may a long script. */
+/* Call it before each statement runs. Fails for a push query or PRINT if too many of those are running, and
+ * may likewise fail for a long script. */
 bool sql_job_allow_statement(struct sql_job *job, const struct sql_statement *statement, struct sql_error *e);
 bool sql_job_has_right(struct sql_job *job, enum sql_right right, const char *topic, struct sql_error *e);
-/* For a route with HTTP_STREAMED: appends what has arrived of the body, and waits up to SQL_BODY_WAIT_MS if that is nothing. With
- * `has_output` it waits only while the client is behind. False: the body has ended. */
+/* For a route with HTTP_STREAMED, sql_job_take_body() appends to `to` what has arrived of the request's body.
+ * If nothing has arrived, it waits for up to this time. With `has_output`, it waits only while the client is
+ * behind in reading the response. It returns false when the body has ended. */
 enum { SQL_BODY_WAIT_MS = 200 };
 bool sql_job_take_body(struct sql_job *job, struct bytes *to, bool has_output);
-/* From now on the rest of the body is dropped as it arrives, so that a client that reads only after it has sent all gets that far. */
+/* From now on, the rest of the request's body is discarded as it arrives. So a client that reads the response
+ * only after sending its whole body isn't blocked. */
 void sql_job_drop_body(struct sql_job *job);
-/* Takes a place among the push queries, unless the job has one, and sends the head of the response. */
+/* Counts the job towards the limit on push queries, unless it counts already, and sends the response's HTTP
+ * headers. */
 bool sql_job_begin_endless_response(struct sql_job *job, struct sql_error *e);
-/* Interrupts that job; false: the caller has none such. */
+/* Interrupts the query with this id. Returns false if the job's caller has no such query. */
 bool sql_job_close_query(struct sql_job *job, const char *id);
-/* Replaces an interruption by its reason, such as that the caller has lost a right. */
+/* If `e` is an interruption, replaces it by the reason for the interruption, such as that the caller has lost
+ * a permission. */
 void sql_job_explain_error(struct sql_job *job, struct sql_error *e);
 
 /* ---- on the server's loop ---- */
 
 struct sql_workers;
-/* On any thread. */
+/* Any thread may call this function. */
 struct sql_workers *sql_workers_new(struct io *io, struct loop *loop, const struct sql_shared *shared);
-/* Interrupts all jobs; close the connections as well. */
+/* Interrupts all jobs. The caller must also close the HTTP connections. */
 void sql_workers_stop(struct sql_workers *all, struct msg *call);
-void sql_workers_drop(struct sql_workers *all); /* on any thread, after the last request */
+void sql_workers_drop(struct sql_workers *all); /* Call it after the last request has ended, on any thread. */
 
 void sql_workers_admit(struct sql_workers *all, struct http_request *r, const char *principal);
 void sql_workers_serve(struct http_request *r);

@@ -1,7 +1,9 @@
-/* Where the members of a group find their last assignment: one record in the topic of reports, under the key "#assignment <group>".
+/* The *board* is where the SQL servers of a group store their last assignment of queries (assignment.h). It
+ * is one record in the topic of status reports, with the key "#assignment <group>".
  *
- * Always: each member acts on what it derives from the last record, and the member with the lowest id writes that if it differs. So no member
- *         waits for another, and members that disagree for a moment agree once they have read the same record. */
+ * Always: each member computes the next assignment from the last record, and acts on it. The member with the
+ *         lowest id writes that assignment if it differs from the record. So no member waits for another, and
+ *         members that disagree for a moment agree once they have read the same record. */
 #pragma once
 #include "sql/running/reporter.h"
 #include "sql/service/assignment.h"
@@ -12,7 +14,9 @@ struct sql_board *sql_board_new(struct heap *heap, struct sql_cluster *c, struct
                                 const char *service_id, const char *group);
 void sql_board_drop(struct sql_board *b);
 
-/* Takes the records that have arrived. The first call waits for the topic's end; later ones keep the last assignment during an outage. */
+/* Reads the records that have arrived, and sets *last to the latest assignment. The first call waits until it
+ * has read to the topic's end. During an outage, later calls give the assignment that was read last. */
 bool sql_board_read(struct sql_board *b, struct arena *a, struct sql_assignment *last, struct sql_error *e);
-/* Writes the assignment, if that is the task of this member and the topic has another. It doesn't wait. */
+/* Writes the assignment `next` to the topic, if this member is the one to write it (the lowest id), and the
+ * topic has a different assignment. Doesn't wait for the broker. */
 void sql_board_post(struct sql_board *b, const char *member_id, const struct sql_assignment *next);

@@ -1,11 +1,14 @@
-/* This process's share of the persistent queries of a service id.
+/* Runs this process's share of the persistent queries of a service id.
  *
- * The members of a consumer group share the queries (assignment.h), and take over those of a member that leaves or dies. Each query runs on a thread
- * of its own, and is tried again after any error.
+ * The processes of a service id are members of one consumer group. The members divide the queries among
+ * themselves (assignment.h), and take over the queries of a member that leaves or dies. Each query runs on a
+ * thread of its own, and is restarted after any error.
  *
- * Loop:   any one thread starts and stops a service. Its own threads use forks of the cluster, block all signals, and call the hooks, also
- *         several at once.
- * Always: results are exact even while two members believe that a query is theirs, because its store has only one writer. */
+ * Loop:   any one thread starts and stops a service. The service's own threads use handles from
+ *         sql_cluster_fork(), and block all signals. They call the callbacks in the options, perhaps several
+ *         at once.
+ * Always: results stay exactly-once even while two members believe that they own a query, because the query's
+ *         state topic accepts only one writer. */
 #pragma once
 #include "sql/once/query.h"
 #include "sql/running/definition.h"
@@ -13,37 +16,47 @@
 /* All that the options point to must outlive the service. */
 struct sql_service_options {
     const char *service_id;
-    const char *name;                    /* of this process, for people: "host:8088" */
-    const char *state_dir;               /* NULL: temporary files */
-    struct sql_table_cache *table_cache; /* the service tells it about the catalog; NULL: none */
-    bool is_prompt;                      /* it gets queries only while no server lives */
-    /* The queries of a file, which it shares with the servers that have the same ones. NULL: those of the catalog. */
+    const char *name;      /* this process's name for display, such as "host:8088" */
+    const char *state_dir; /* the directory for the queries' files; NULL for temporary files */
+    /* The service tells this cache about changes of the catalog; may be NULL. */
+    struct sql_table_cache *table_cache;
+    /* This process is an interactive prompt, which gets queries only while no server is alive. */
+    bool is_prompt;
+    /* The queries of a file, which this process divides with the servers that have the same queries. If NULL,
+     * the service runs the catalog's queries. */
     const struct sql_definition *const *definitions;
     int n_definitions;
 
     void *user;
-    /* Checks the rights of a query's creator, before the query starts and then periodically. After a retriable error a running query goes
-     * on. Any other error pauses it with that reason, until a check succeeds. NULL: queries that have a creator stay paused. */
+    /* Checks the permissions of a query's creator, before the query starts and then periodically. After a
+     * retriable error, a running query goes on. Any other error pauses the query with that reason, until a
+     * check succeeds. If the callback is NULL, queries that have a creator stay paused. */
     bool (*check_rights)(void *user, const struct sql_definition *d, struct sql_error *e);
-    int rights_interval_ms;                       /* 0: ten seconds */
-    void (*notice)(void *user, const char *text); /* a line for the operator; NULL: none */
+    /* The time between two calls of `check_rights`; 0 means ten seconds. */
+    int rights_interval_ms;
+    void (*notice)(void *user, const char *text); /* gets messages for the operator; may be NULL */
 };
 
 struct sql_service;
-/* Returns at once. The service waits for an unavailable cluster. NULL: no thread could be started. */
+/* Starts the service, and returns at once. If the cluster is unavailable, the service waits for it in the
+ * background. Returns NULL if no thread could be started. */
 struct sql_service *sql_service_start(struct heap *heap, struct sql_cluster *cluster,
                                       const struct sql_service_options *options, struct sql_error *e);
-/* Stops its queries, leaves the group, and frees the service. NULL is fine. */
+/* Stops the service's queries, leaves the group, and frees the service. `s` may be NULL. */
 void sql_service_stop(struct sql_service *s);
-/* True if it is a member of the group, and knows the queries. Any thread may ask. */
+/* Returns true if the service has joined its consumer group, and knows which queries exist. Any thread may
+ * call this function. */
 bool sql_service_is_healthy(const struct sql_service *s);
 
-/* ---- for those who change the catalog; they need no running service ---- */
+/* ---- for code that changes the catalog; these functions need no running service ---- */
 
-/* Call it before a new query enters the catalog, once its sink's topic exists. It creates the state's topic, whose name no query may ever have
- * had, and reports the query as waiting. Members never create that topic, so none can run a terminated query again from its start. */
+/* Call it before a new query is added to the catalog, once the query's output topic exists. Creates the
+ * query's state topic, whose name no earlier query may have had, and reports the query as waiting. The
+ * servers that run queries never create a state topic, so no server can rerun a terminated query from its
+ * start. */
 bool sql_service_prepare_query(struct heap *heap, struct sql_cluster *cluster, const char *service_id,
                                const struct sql_definition *d, struct sql_error *e);
-/* Call it after a query has left the catalog, or has failed to enter it. Then its state is gone, and it commits no more results. */
+/* Call it after a query was removed from the catalog, or couldn't be added to it. After the call, the query's
+ * state is deleted, and the query commits no more results. */
 bool sql_service_remove_query(struct heap *heap, struct sql_cluster *cluster, const char *service_id,
                               const struct sql_definition *d, struct sql_error *e);

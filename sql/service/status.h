@@ -1,23 +1,27 @@
-/* What any process can learn about the queries and servers of a service id. It creates nothing in the cluster.
+/* Lets any process look up the persistent queries and the SQL servers of a service id. These functions create
+ * nothing in the cluster.
  *
- * Memory: results lie in the arena.
- * Always: counts are a few seconds old, and a change of state shows within about a second. */
+ * Memory: results are allocated in the given arena.
+ * Always: a query's counters are a few seconds old, and a change of a query's state shows within about a
+ *         second. */
 #pragma once
 #include "sql/common/cluster.h"
 #include "sql/common/report.h"
 
 struct sql_server {
     const char *name;
-    const char *id; /* differs from process to process */
+    const char *id; /* is different for each process */
     bool is_prompt;
 };
 struct sql_servers {
     VECTOR(struct sql_server);
 };
-/* Lists the living members that run the catalog's queries. A dead one stays for about six seconds. */
+/* Lists the live servers and prompts that run the catalog's queries. A process that has died stays in the
+ * list for about six seconds. */
 bool sql_status_list_servers(struct sql_cluster *c, struct arena *a, const char *service_id,
                              struct sql_servers *out, struct sql_error *e);
 
-/* Reads the latest report of each query, also of headless ones. The lag of a query that doesn't run is measured now. */
+/* Reads the latest status report of each query, including queries that run from a file. For a query that
+ * isn't running, the function measures the current lag itself. */
 bool sql_status_read(struct sql_cluster *c, struct arena *a, const char *service_id, struct sql_reports *out,
                      struct sql_error *e);

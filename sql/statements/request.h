@@ -1,24 +1,32 @@
-/* Who runs a statement, with which options, and what comes of it. */
+/* The structs that describe who runs a SQL statement, with which options, and what the statement's outcome
+ * is. */
 #pragma once
 #include "sql/catalog/catalog.h"
 #include "sql/once/query.h"
 
 struct sql_options {
-    const char *service_id; /* NULL: the default */
+    const char *service_id; /* NULL for the default service id */
     bool read_only;         /* refuse statements that change the cluster */
-    bool is_headless;       /* its declarations are its own, and it runs its persistent queries itself */
-    const char *state_dir;  /* for the SQLite files of those queries; NULL: temporary files */
-    struct sql_table_cache *table_cache; /* NULL: none */
-    /* Queries begin at 'latest' unless SET says otherwise, and a catalog that is denied is an error. A one-time query may see a catalog
-     * that is 200 ms old, if that has all its names. */
+    /* The engine keeps its declarations out of the shared catalog, and runs its persistent queries itself. */
+    bool is_headless;
+    /* The directory for the SQLite files of a headless engine's queries; NULL for temporary files. */
+    const char *state_dir;
+    struct sql_table_cache *table_cache; /* local copies of tables for pull queries; may be NULL */
+    /* The engine belongs to a SQL server. Queries then begin at 'latest' unless SET says otherwise, and it is
+     * an error if the catalog may not be read. A one-time query may use a catalog that is up to 200 ms old,
+     * if that catalog has all names in the query. */
     bool is_server;
-    /* EXPLAIN gives Flink SQL for these brokers, in place of its steps. NULL: it doesn't. */
+    /* If set, EXPLAIN gives the query as Flink SQL that connects to these brokers, in place of the query's
+     * steps. */
     const char *flink_brokers;
-    /* Reads the file of RUN SCRIPT into the arena. NULL: that statement is refused. */
+    /* Reads the file of a RUN SCRIPT statement into the arena. If the callback is NULL, RUN SCRIPT is
+     * refused. */
     bool (*read_script)(struct arena *a, const char *path, struct slice *text, struct sql_error *e);
-    /* sql_engine_run() calls it when it has created, resumed or listed a query that a server must run. NULL: none. */
+    /* sql_engine_run() calls this callback after it has created, resumed or listed a query that needs a
+     * server to run it. May be NULL. */
     void (*on_query)(void *user, struct sql_output *output);
-    /* Is called before a one-time query reads its topics, and may wait. False fails the query. NULL: none. */
+    /* Is called before a one-time query reads its topics, and may block. Returning false fails the query. May
+     * be NULL. */
     bool (*before_scan)(void *user, struct sql_error *e);
     void *user;
 };
@@ -30,47 +38,51 @@ enum sql_right {
     SQL_RIGHT_CREATE,
     SQL_RIGHT_DELETE,
     SQL_RIGHT_DESCRIBE_CONFIGS,
-    SQL_RIGHT_ADMIN, /* to change what others have created; it has no topic */
+    SQL_RIGHT_ADMIN, /* the permission to change what other users have created; it refers to no topic */
 };
 
-/* Someone whose statements a server runs with its own login. */
+/* A user whose statements a SQL server runs. The server talks to the cluster with its own login, so the
+ * server must check this user's permissions itself. */
 struct sql_caller {
     const char *principal; /* such as User:alice */
-    const char *host;      /* the address that ACLs see */
-    /* Is asked before a topic is sampled, read, listed, written, created or deleted. A refusal sets e->is_denied. */
+    const char *host;      /* the user's address, for ACLs that name hosts */
+    /* Checks the user's permission before a topic is sampled, read, listed, written, created or deleted. A
+     * refusal sets e->is_denied. */
     bool (*check)(struct sql_caller *c, enum sql_right right, const char *topic, struct sql_error *e);
 };
 
 /* The rows of an INSERT as JSON objects, whose members name the columns. */
 struct sql_json_rows {
     VECTOR(struct slice);
-    int n_written; /* the result: how many of the first rows the brokers have acknowledged */
+    /* Set by the insert: how many rows, counted from the first, the brokers have acknowledged. */
+    int n_written;
 };
 
 struct sql_source_info {
     struct sql_stored_source stored;
-    /* Only DESCRIBE and EXTENDED set these. */
-    struct sql_topic topic; /* without partitions if it is gone */
+    /* Only DESCRIBE and SHOW … EXTENDED set the fields below. */
+    struct sql_topic topic; /* has 0 partitions if the topic no longer exists */
     struct sql_stored_queries readers, writers;
 };
 
-/* Its lists have only what the caller may describe. It points into the statement's arena and the catalog's image. */
+/* The result of a statement, apart from a query's rows. The lists contain only what the caller is allowed to
+ * describe. The outcome points into the statement's arena, and into the catalog in memory. */
 struct sql_outcome {
-    const char *message;  /* of a change, such as "Stream created" */
-    bool is_warning;      /* IF [NOT] EXISTS has left everything as it was */
-    const char *query_id; /* of the persistent query that was created or replaced */
-    int64_t version;      /* of the catalog afterwards */
+    const char *message;  /* describes a change, such as "Stream created" */
+    bool is_warning;      /* the statement changed nothing, because of its IF [NOT] EXISTS */
+    const char *query_id; /* the id of the persistent query that was created or replaced */
+    int64_t version;      /* the catalog's version after the statement */
 
-    VECTOR(struct sql_source_info) sources; /* SHOW STREAMS, SHOW TABLES, DESCRIBE */
-    struct sql_stored_queries queries;      /* SHOW QUERIES, EXPLAIN of a query's id */
-    struct sql_topics topics;               /* SHOW TOPICS */
-    struct sql_fields types;                /* SHOW TYPES */
-    struct properties properties;           /* SHOW PROPERTIES, SHOW VARIABLES */
-    const struct sql_function *function;    /* DESCRIBE FUNCTION. SHOW FUNCTIONS sets nothing */
-    struct sql_explanation {                /* EXPLAIN */
+    VECTOR(struct sql_source_info) sources; /* set by SHOW STREAMS, SHOW TABLES and DESCRIBE */
+    struct sql_stored_queries queries;      /* set by SHOW QUERIES, and by EXPLAIN of a query's id */
+    struct sql_topics topics;               /* set by SHOW TOPICS */
+    struct sql_fields types;                /* set by SHOW TYPES */
+    struct properties properties;           /* set by SHOW PROPERTIES and SHOW VARIABLES */
+    const struct sql_function *function;    /* set by DESCRIBE FUNCTION, but not by SHOW FUNCTIONS */
+    struct sql_explanation {                /* set by EXPLAIN */
         const char *steps;
         struct sql_columns columns;
         VECTOR(const struct sql_source *) inputs;
-        const struct sql_source *sink; /* NULL: the rows go to the client */
+        const struct sql_source *sink; /* NULL if the query's rows go to the client */
     } explanation;
 };

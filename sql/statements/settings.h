@@ -1,7 +1,8 @@
-/* The settings of SET and the variables of DEFINE.
+/* A session's two lists of names and values: the settings of SET, and the variables of DEFINE.
  *
- * Memory: a list and its texts lie in the heap.
- * Always: a list of settings has only names from the table in settings.c, with checked values. So it has no secrets, and may be stored. */
+ * Memory: a list and its strings are allocated on the given heap.
+ * Always: a list of settings has only names from the table in settings.c, with validated values. So the list
+ *         has no secrets, and may be stored. */
 #pragma once
 #include "base/text/properties.h"
 #include "sql/common/error.h"
@@ -9,7 +10,7 @@
 
 #define SQL_OFFSET_RESET "auto.offset.reset"
 
-/* A value of NULL removes the name. */
+/* These two functions set a setting or a variable. A NULL `value` removes the name from the list. */
 bool sql_settings_put(struct heap *heap, struct properties *settings, const char *name, const char *value,
                       struct sql_error *e);
 bool sql_variables_put(struct heap *heap, struct properties *variables, const char *name, const char *value,
@@ -19,9 +20,10 @@ bool sql_run_assignment(struct heap *heap, struct properties *settings, struct p
                         const struct sql_statement *s, struct sql_error *e);
 void sql_list_clear(struct heap *heap, struct properties *list);
 
-/* As sql_substitute(), unless the settings turn that off. Null: it has failed. */
+/* Replaces the variables in `text`, as sql_substitute() does, unless the settings turn substitution off.
+ * Returns a null slice on failure. */
 struct slice sql_variables_replace(struct arena *a, struct slice text, const struct properties *settings,
                                    const struct properties *variables, struct sql_error *e);
 
-/* All settings that have an effect, with their defaults where `settings` has no value. */
+/* Returns all settings that have an effect, with their defaults where `settings` has no value. */
 struct properties sql_settings_with_defaults(struct arena *a, const struct properties *settings);

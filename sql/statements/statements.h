@@ -1,4 +1,5 @@
-/* A function for each kind of statement. Each fills the run's outcome, or else its error. */
+/* One function for each kind of SQL statement. Each function fills r->outcome if the statement succeeds, and
+ * otherwise r->e. */
 #pragma once
 #include "sql/statements/session.h"
 
@@ -10,11 +11,15 @@ bool sql_run_drop(struct sql_run *r);
 bool sql_run_create_type(struct sql_run *r);
 bool sql_run_drop_type(struct sql_run *r);
 
-/* Finds the source that a CREATE replaces, or NULL. If the outcome is a warning afterwards, the statement is done. */
+/* Begins a CREATE: sets *old to the stream or table that the statement replaces, or to NULL. If
+ * r->outcome->is_warning is set afterwards, IF NOT EXISTS has applied, and the statement is done. */
 bool sql_begin_create(struct sql_run *r, const struct sql_source **old);
-/* Checks that readers of `old` can go on: only columns at the end of the value are new. */
+/* Checks that `source` can replace `old` without breaking the readers of `old`. The only change allowed is
+ * new columns at the end of the value. */
 bool sql_check_upgrade(struct sql_run *r, const struct sql_source *old, const struct sql_source *source);
-/* Creates its topic and schemas, and adds its edit. A query's topic resembles that of `input`, which is NULL for a declaration. */
+/* Creates the source's topic and schemas, and adds the source to the run's edits of the catalog. For a
+ * query's result, the new topic is modelled on the topic of `input`. For a plain declaration, `input` is
+ * NULL. */
 bool sql_add_source(struct sql_run *r, const struct sql_source *source, const struct sql_source *input);
 struct sql_columns sql_columns_in(struct arena *a, const struct sql_source *source,
                                   enum sql_column_part part);
@@ -23,19 +28,22 @@ struct sql_columns sql_columns_in(struct arena *a, const struct sql_source *sour
 
 bool sql_run_create_as(struct sql_run *r);
 bool sql_run_insert_query(struct sql_run *r);
-bool sql_run_control(struct sql_run *r); /* PAUSE, RESUME and TERMINATE */
+bool sql_run_control(struct sql_run *r); /* Runs PAUSE, RESUME or TERMINATE. */
 
-/* Checks and plans a CREATE … AS or an INSERT INTO … SELECT, and changes nothing. It fills the outcome's explanation. */
+/* Checks and plans a CREATE … AS or an INSERT INTO … SELECT, and changes nothing. Fills
+ * r->outcome->explanation. */
 bool sql_explain_persistent(struct sql_run *r);
 bool sql_explain_plan(struct sql_run *r, const struct sql_plan *plan, const struct sql_source *sink);
-const struct sql_stored_query *sql_find_query(struct sql_run *r); /* the one that the statement names */
-/* As sql_commit(), and then deletes the state of the queries that the edits remove. */
+/* Returns the persistent query that the statement names. */
+const struct sql_stored_query *sql_find_query(struct sql_run *r);
+/* Commits like sql_commit(), and then deletes the state of the queries that the edits remove. */
 bool sql_commit_removals(struct sql_run *r, const char *message);
 
-/* ---- insert.c: writing once ---- */
+/* ---- insert.c: inserts that run once ---- */
 
 bool sql_run_insert_values(struct sql_run *r);
-bool sql_copy_to_topic(struct sql_run *r); /* INSERT INTO an undeclared topic … SELECT */
+/* Runs an INSERT INTO … SELECT whose target is a topic without a declaration. */
+bool sql_copy_to_topic(struct sql_run *r);
 bool sql_check_insertable(struct sql_run *r, const struct sql_source *target);
 
 /* ---- inspect.c, print.c, present.c ---- */
@@ -45,5 +53,5 @@ bool sql_run_describe(struct sql_run *r);
 bool sql_run_describe_function(struct sql_run *r);
 bool sql_run_explain(struct sql_run *r);
 bool sql_run_print(struct sql_run *r);
-/* Gives the outcome of a statement that has succeeded to the output, as rows and notices for a person. */
+/* Shows the outcome of a successful statement to a person, as rows and notices on r->output. */
 bool sql_present(struct sql_run *r);

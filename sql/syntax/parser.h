@@ -1,6 +1,7 @@
-/* What parse.c, grammar.y and actions.c share.
+/* The internals of the SQL parser, which parse.c, grammar.y and actions.c share.
  *
- * Always: the first error counts, and no token is read after it. An action that fails still returns a valid part, so no rule checks. */
+ * Always: only the first error is kept, and no token is read after it. An action that fails still returns a
+ *         valid piece of the tree, so the grammar's rules needn't check for errors. */
 #pragma once
 #include "sql/syntax/parse.h"
 #include "sql/syntax/token.h"
@@ -13,22 +14,24 @@ struct parser {
     struct sql_statement *statement;
 
     struct slice rest;
-    struct sql_token token;    /* the one that the grammar looks ahead at */
-    struct sql_token previous; /* a rule that is reduced ends with this one */
-    int size;                  /* of the statement: its tokens, and the parts of its types */
+    struct sql_token token;    /* the lookahead token */
+    struct sql_token previous; /* the token before `token`, with which the rule that is being reduced ends */
+    int size;                  /* the statement's size so far: its tokens, plus the parts of its types */
 };
 enum { PARSER_SIZE_MAX = 500 * 1000 };
 
 /* ---- grammar.y ---- */
 
-void grammar_run(struct parser *p, int goal); /* TOKEN_GOAL_STATEMENT or TOKEN_GOAL_TYPE */
-int grammar_keyword(struct slice word);       /* its token; TOKEN_NAME: it is no keyword */
+void grammar_run(struct parser *p, int goal); /* `goal` is TOKEN_GOAL_STATEMENT or TOKEN_GOAL_TYPE */
+/* Returns the keyword's token, or TOKEN_NAME if the word is no keyword. */
+int grammar_keyword(struct slice word);
 bool grammar_is_reserved(int token);
 
 /* ---- parse.c ---- */
 
-int parser_advance(struct parser *p); /* returns the next token; 0: the end */
-/* `expected` has the names of the tokens that could come here, each after a blank, and then a blank. */
+int parser_advance(struct parser *p); /* Returns the next token, or 0 at the end of the text. */
+/* Fails with a syntax error. `expected` lists the names of the tokens that could come here, with a blank
+ * before each name and a blank at the end. */
 void parser_fail_syntax(struct parser *p, const char *expected);
 
 /* ---- actions.c ---- */
@@ -36,14 +39,15 @@ void parser_fail_syntax(struct parser *p, const char *expected);
 #define PARSER_FAIL(p, ...)                                                                                  \
     ((void)((p)->has_failed = (p)->has_failed || !sql_fail_at((p)->error, __VA_ARGS__)))
 void parser_fail_too_deep(struct parser *p);
-struct slice parser_since(const struct parser *p, struct slice first); /* up to the end of the rule */
+/* Returns the text from `first` to the end of the rule that is being reduced. */
+struct slice parser_since(const struct parser *p, struct slice first);
 
 struct sql_name parser_name(struct parser *p, struct sql_token t);
 int64_t parser_count(struct parser *p, struct sql_token number);
 int64_t parser_duration(struct parser *p, int64_t count, struct sql_name unit);
 
 struct sql_node *parser_node(struct parser *p, enum sql_node_kind kind, struct slice first);
-/* NULL adds nothing. */
+/* Appends an operand to the node. A NULL `operand` adds nothing. */
 struct sql_node *parser_add(struct parser *p, struct sql_node *node, const struct sql_node *operand);
 struct sql_node *parser_add_all(struct parser *p, struct sql_node *node, struct sql_nodes operands);
 struct sql_node *parser_add_query(struct parser *p, struct sql_node *node, const struct sql_select *query);

@@ -1,13 +1,16 @@
-/* A statement as the parser gives it. No name is resolved, and no type is checked.
+/* The syntax tree of a SQL statement, as the parser builds it. No name is resolved yet, and no type is
+ * checked.
  *
- * Memory: the tree lies in an arena, and never changes. Each `place` points into the statement's text.
- * Always: what the text leaves out is zero. The tree is at most SQL_DEPTH_MAX levels deep, and no name has a NUL. */
+ * Memory: the tree is allocated in an arena, and never changes. Each field `place` points to the element's
+ *         text within the statement.
+ * Always: a field for something that the statement leaves out is zero. The tree is at most SQL_DEPTH_MAX
+ *         levels deep, and no name contains a NUL. */
 #pragma once
 #include "sql/types/type.h"
 
 struct sql_name {
-    const char *text;    /* in upper case, unless it has quotes */
-    const char *written; /* in the user's case; NULL if it has quotes */
+    const char *text;    /* the name in upper case, or as written if it is quoted */
+    const char *written; /* the name as the user wrote it; NULL if the name is quoted */
     struct slice place;
 };
 struct sql_names {
@@ -19,25 +22,27 @@ struct sql_nodes {
 
 /* ---- expressions ---- */
 
-/* The comments name the fields that are set, and then the operands. */
+/* The kinds of nodes in an expression. Each comment says which fields of struct sql_node are set, and what
+ * the node's operands are. Parts in brackets are optional. */
 enum sql_node_kind {
     SQL_NODE_NULL,
     SQL_NODE_TRUE,
     SQL_NODE_FALSE,
-    SQL_NODE_NUMBER,  /* literal, with its minus sign: 1, 1.50 or 1e3 */
-    SQL_NODE_STRING,  /* literal, without quotes */
-    SQL_NODE_COLUMN,  /* name, [qualifier]. Also a lambda's parameter, or a unit such as DAYS */
-    SQL_NODE_STAR,    /* [qualifier]; [the struct of x->*]. Only as a whole item of SELECT */
-    SQL_NODE_FIELD,   /* name; the struct */
-    SQL_NODE_INDEX,   /* the array or map, the index */
-    SQL_NODE_CALL,    /* name, [is_distinct], [over]; the arguments. COUNT(*) has none */
-    SQL_NODE_LAMBDA,  /* names; the body. Only as an argument */
-    SQL_NODE_CAST,    /* type; the value */
-    SQL_NODE_ARRAY,   /* the elements */
-    SQL_NODE_MAP,     /* key, value, key, value… */
-    SQL_NODE_STRUCT,  /* names; their values */
-    SQL_NODE_CASE,    /* when, then, when, then…, [else] */
-    SQL_NODE_CASE_OF, /* the value, and then the same */
+    SQL_NODE_NUMBER, /* sets `literal`, including a minus sign: 1, 1.50 or 1e3 */
+    SQL_NODE_STRING, /* sets `literal`, without the quotes */
+    /* Sets `name`, [`qualifier`]. Also stands for a lambda's parameter, or a unit such as DAYS. */
+    SQL_NODE_COLUMN,
+    SQL_NODE_STAR,    /* sets [`qualifier`]; operand: [the struct of x->*]. Only as a whole item of SELECT */
+    SQL_NODE_FIELD,   /* sets `name`; operand: the struct */
+    SQL_NODE_INDEX,   /* operands: the array or map, and the index */
+    SQL_NODE_CALL,    /* sets `name`, [`is_distinct`], [`over`]; operands: the arguments. COUNT(*) has none */
+    SQL_NODE_LAMBDA,  /* sets `names`; operand: the body. Only as a function's argument */
+    SQL_NODE_CAST,    /* sets `type`; operand: the value */
+    SQL_NODE_ARRAY,   /* operands: the elements */
+    SQL_NODE_MAP,     /* operands: key, value, key, value… */
+    SQL_NODE_STRUCT,  /* sets `names`; operands: the value for each name */
+    SQL_NODE_CASE,    /* operands: when, then, when, then…, [else] */
+    SQL_NODE_CASE_OF, /* operands: the value to compare, and then those of SQL_NODE_CASE */
     SQL_NODE_NEGATE,
     SQL_NODE_ADD,
     SQL_NODE_SUBTRACT,
@@ -53,15 +58,15 @@ enum sql_node_kind {
     SQL_NODE_GREATER_EQUAL,
     SQL_NODE_DISTINCT, /* IS DISTINCT FROM */
     SQL_NODE_IS_NULL,
-    SQL_NODE_BETWEEN,  /* the value, the lowest, the highest */
-    SQL_NODE_LIKE,     /* the value, the pattern, [the escape] */
-    SQL_NODE_IN,       /* the value, and then the list */
-    SQL_NODE_NOT,      /* also around the five above and IN_QUERY, for IS NOT NULL, NOT LIKE and so on */
-    SQL_NODE_AND,      /* two or more */
-    SQL_NODE_OR,       /* two or more */
-    SQL_NODE_IN_QUERY, /* query; the value */
-    SQL_NODE_EXISTS,   /* query */
-    SQL_NODE_QUERY,    /* query */
+    SQL_NODE_BETWEEN,  /* operands: the value, the lower bound, the upper bound */
+    SQL_NODE_LIKE,     /* operands: the value, the pattern, [the escape character] */
+    SQL_NODE_IN,       /* operands: the value, and then the list's items */
+    SQL_NODE_NOT,      /* also wraps the five kinds above and IN_QUERY, for IS NOT NULL, NOT LIKE and so on */
+    SQL_NODE_AND,      /* has two or more operands */
+    SQL_NODE_OR,       /* has two or more operands */
+    SQL_NODE_IN_QUERY, /* sets `query`; operand: the value to look for */
+    SQL_NODE_EXISTS,   /* sets `query` */
+    SQL_NODE_QUERY,    /* sets `query` */
 };
 
 struct sql_order_term {
@@ -78,7 +83,8 @@ struct sql_over {
     struct sql_order order_by;
     struct sql_frame {
         enum sql_frame_kind { SQL_FRAME_DEFAULT, SQL_FRAME_ROWS, SQL_FRAME_RANGE } kind;
-        int64_t start, end; /* negative: PRECEDING; 0: CURRENT ROW; INT64_MIN and INT64_MAX: UNBOUNDED */
+        /* Negative for PRECEDING, 0 for CURRENT ROW, INT64_MIN or INT64_MAX for UNBOUNDED. */
+        int64_t start, end;
     } frame;
 };
 
@@ -100,7 +106,7 @@ struct sql_node {
 
 #define SQL_UNSET INT64_C(-1)
 
-/* A duration is at most 2^53 ms. */
+/* A WINDOW clause. Each duration is at most 2^53 ms. */
 struct sql_window {
     enum sql_window_kind {
         SQL_WINDOW_NONE,
@@ -108,19 +114,19 @@ struct sql_window {
         SQL_WINDOW_HOPPING,
         SQL_WINDOW_SESSION
     } kind;
-    int64_t size_ms;                /* above 0; of a session: the gap */
-    int64_t advance_ms;             /* 1 to size_ms; only a hopping window's may be less than that */
-    int64_t retention_ms, grace_ms; /* or SQL_UNSET */
+    int64_t size_ms;                /* above 0; for a session window, the gap of inactivity */
+    int64_t advance_ms;             /* from 1 to size_ms; less than size_ms only for a hopping window */
+    int64_t retention_ms, grace_ms; /* SQL_UNSET if not given */
     struct slice place;
 };
 
 struct sql_within {
     int64_t before_ms, after_ms;
-    int64_t grace_ms;   /* or SQL_UNSET */
-    struct slice place; /* null: the join has no WITHIN */
+    int64_t grace_ms;   /* SQL_UNSET if not given */
+    struct slice place; /* null if the join has no WITHIN */
 };
 
-/* A source in FROM, and how it is joined with those before it. */
+/* One source in a FROM clause, and how that source is joined with the sources before it. */
 struct sql_from {
     enum sql_from_kind {
         SQL_FROM_NAME,    /* a query of WITH, a stream, a table or a topic */
@@ -148,7 +154,8 @@ struct sql_froms {
 struct sql_item {
     const struct sql_node *value;
     struct sql_name alias;
-    bool keeps_case; /* sql_expand_items() took the alias from a sampled field */
+    /* The alias is a field's name as spelled in sampled records; sql_expand_items() sets this. */
+    bool keeps_case;
 };
 struct sql_items {
     VECTOR(struct sql_item);
@@ -166,10 +173,10 @@ struct sql_select {
     int depth;
     struct sql_named_queries with;
 
-    /* Either two queries are combined… */
+    /* Unless `combination` is SQL_SINGLE, this query combines the two queries `left` and `right`. */
     enum sql_combination { SQL_SINGLE, SQL_UNION, SQL_UNION_ALL, SQL_INTERSECT, SQL_EXCEPT } combination;
     const struct sql_select *left, *right;
-    /* …or it is a single one. */
+    /* The clauses of a single SELECT, for SQL_SINGLE. */
     bool is_distinct;
     struct sql_items items;
     struct sql_froms from;
@@ -179,7 +186,7 @@ struct sql_select {
 
     struct sql_order order_by;
     enum sql_emit { SQL_EMIT_NONE, SQL_EMIT_CHANGES, SQL_EMIT_FINAL } emit;
-    int64_t limit; /* or SQL_UNSET */
+    int64_t limit; /* SQL_UNSET if there is no LIMIT */
     int64_t offset;
 };
 
@@ -195,7 +202,7 @@ struct sql_definitions {
     VECTOR(struct sql_column_definition);
 };
 struct sql_property {
-    struct sql_name name; /* in upper case; none comes twice */
+    struct sql_name name; /* in upper case; no name occurs twice in a statement's properties */
     const char *value;    /* a string without its quotes, a number, "true" or "false" */
     struct slice value_place;
 };
@@ -206,7 +213,7 @@ struct sql_rows {
     VECTOR(struct sql_nodes);
 };
 
-/* The comments name the fields that may be set. */
+/* The kinds of statements. Each comment lists the fields of struct sql_statement that this kind may set. */
 enum sql_statement_kind {
     SQL_STATEMENT_NONE,        /* the text has only blanks, comments and semicolons */
     SQL_STATEMENT_QUERY,       /* query */
@@ -221,11 +228,11 @@ enum sql_statement_kind {
     SQL_STATEMENT_SHOW,              /* list, is_extended. DESCRIBE STREAMS is SHOW STREAMS EXTENDED */
     SQL_STATEMENT_DESCRIBE,          /* name, is_extended */
     SQL_STATEMENT_DESCRIBE_FUNCTION, /* name */
-    SQL_STATEMENT_EXPLAIN,           /* explained, or the name of a query */
+    SQL_STATEMENT_EXPLAIN,           /* `explained` for a statement, or else `name` for a query's id */
     SQL_STATEMENT_PRINT,             /* name, from_beginning, interval, limit */
-    SQL_STATEMENT_PAUSE,             /* name; none: ALL */
-    SQL_STATEMENT_RESUME,            /* the same; value, after ACCEPT GAP */
-    SQL_STATEMENT_TERMINATE,         /* name; none: ALL */
+    SQL_STATEMENT_PAUSE,             /* name, which is unset for PAUSE ALL */
+    SQL_STATEMENT_RESUME,            /* name, which is unset for RESUME ALL; value, for ACCEPT GAP */
+    SQL_STATEMENT_TERMINATE,         /* name, which is unset for TERMINATE ALL */
     SQL_STATEMENT_SET,               /* name, value; UNSET has no value */
     SQL_STATEMENT_DEFINE,            /* name, value; UNDEFINE has no value */
     SQL_STATEMENT_RUN_SCRIPT,        /* value */
@@ -247,11 +254,11 @@ enum sql_list {
 
 struct sql_statement {
     enum sql_statement_kind kind;
-    struct slice text; /* from its first token to its last, without the semicolon */
+    struct slice text; /* the statement from its first token to its last, without the semicolon */
     struct sql_name name;
     bool is_table, replaces, is_source, deletes_topic, is_extended, from_beginning;
-    bool is_conditional; /* IF [NOT] EXISTS */
-    bool names_topic;    /* INSERT INTO RECORDS('topic') */
+    bool is_conditional; /* the statement has IF [NOT] EXISTS */
+    bool names_topic;    /* the statement is INSERT INTO RECORDS('topic') */
     struct sql_definitions columns;
     struct sql_properties properties;
     const struct sql_select *query;
@@ -260,10 +267,11 @@ struct sql_statement {
     struct sql_rows rows;
     enum sql_list list;
     const struct sql_statement *explained;
-    int64_t interval, limit; /* of PRINT: or SQL_UNSET */
+    int64_t interval, limit; /* PRINT's INTERVAL and LIMIT; SQL_UNSET if not given */
     const char *value;
 };
 
-/* How well a name in a query fits a field. The best fit counts, and two of those are ambiguous. */
+/* How well a name in a query matches a field. The field with the best match is chosen. If two fields share
+ * the best match, the name is ambiguous. */
 enum sql_fit { SQL_FIT_NONE, SQL_FIT_OTHER_CASE, SQL_FIT_EXACT };
 enum sql_fit sql_name_fit(struct sql_name name, const struct sql_field *field);

@@ -1,8 +1,9 @@
-/* Where the results of statements go: a terminal, the page of `weir ui`, an HTTP response, or a test.
+/* The interface through which SQL statements deliver their results: to a terminal, the page of `weir ui`, an
+ * HTTP response, or a test.
  *
- * Order:  for each statement with a result: `begin`, any number of `row`, then `end`, even if the statement fails after `begin`.
- *         `progress` and `notice` may come at any time.
- * Memory: the columns are valid until `end`; all else only during the call. */
+ * Order:  for each statement with a result: `begin`, any number of `row`, then `end`, even if the statement
+ *         fails after `begin`. `progress` and `notice` may be called at any time.
+ * Memory: the columns are valid until `end`. All other arguments are valid only during the call. */
 #pragma once
 #include "sql/types/value.h"
 
@@ -14,31 +15,36 @@ struct sql_result {
         bool is_key;
     } * columns;
     int n_columns;
-    bool is_continuous; /* a push query */
-    bool is_table;      /* a push query whose rows replace each other */
+    bool is_continuous; /* the result is that of a push query */
+    /* The result is that of a push query on a table, so a row replaces the earlier row of its key. */
+    bool is_table;
 };
 
 struct sql_row {
     const struct sql_value *values; /* one for each column */
-    /* With `is_table`: bytes that name the row that this one replaces. Else null, and also in rows from a server. */
+    /* If the result has `is_table`: bytes that identify the table's row, so that this row replaces an earlier
+     * row with the same bytes. Otherwise null, and also null in rows that come from a remote SQL server. */
     struct slice group;
-    bool is_deleted; /* a tombstone: only the columns of the key have values */
+    bool is_deleted; /* the row is a tombstone: only the key's columns have values */
 };
 
 struct sql_progress {
-    int64_t records; /* read so far; -1: a server doesn't tell */
-    int64_t total;   /* an estimate; -1: a push query has caught up */
+    /* The records read so far; -1 if a remote server runs the query, which doesn't report them. */
+    int64_t records;
+    int64_t total; /* an estimate of all records to read; -1 if a push query has caught up */
 };
 
 struct sql_output {
     void (*begin)(struct sql_output *o, const struct sql_result *result);
     void (*row)(struct sql_output *o, const struct sql_row *row);
     void (*end)(struct sql_output *o);
-    /* Comes several times a second, and after each step of a push query. This is the time to flush rows. */
+    /* Is called several times a second, and after each step of a push query. An output that buffers rows
+     * should flush them here. */
     void (*progress)(struct sql_output *o, const struct sql_progress *progress);
-    /* A sentence for the user, such as "3 records of orders didn't fit". */
+    /* Gets a sentence for the user, such as "3 records of orders didn't fit". */
     void (*notice)(struct sql_output *o, const char *text);
-    /* The same, but the result is complete, so the sentence may be dropped where it would look like an error. NULL: it is a notice. */
+    /* Like `notice`, but the query's result is complete. So the output may drop the sentence where it would
+     * look like an error. If this callback is NULL, `notice` gets the sentence. */
     void (*hint)(struct sql_output *o, const char *text);
 };
 

@@ -1,6 +1,8 @@
-/* Limits the size of a result. Columns may share a type or a value, so a result that is small in memory can be huge when it is written.
+/* Limits the size of a result's header and of each row. Columns may share one type or one value in memory, so
+ * a result that is small in memory can be huge when it is written out.
  *
- * Order: `total` begins at 0. Add each column, until a call fails. */
+ * Order: set `total` to 0, and call the function for each column. A call fails when the total gets too
+ *        large. */
 #pragma once
 #include "sql/types/value.h"
 

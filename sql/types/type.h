@@ -1,15 +1,17 @@
-/* The types of KSQL.
+/* The data types of KSQL.
  *
- * Memory: a type never changes. It is static, or lies in the arena of its statement.
- * Always: every value may be NULL. A type is at most SQL_DEPTH_MAX levels deep, so code may recurse over types and values. */
+ * Memory: a type never changes. A type is static, or is allocated in the arena of its statement.
+ * Always: a value of any type may be NULL. A type is at most SQL_DEPTH_MAX levels deep, so code may recurse
+ *         over types and values. */
 #pragma once
 #include "base/containers/vector.h"
 
 enum { SQL_DEPTH_MAX = 200, SQL_PRECISION_MAX = 1000 };
 
-/* Stored values have these numbers, so add new kinds at the end. A number widens to each number after it. */
+/* The kinds of SQL types. Stored values contain these numbers, so add new kinds only at the end. Each numeric
+ * kind widens implicitly to the numeric kinds after it: INTEGER, BIGINT, DECIMAL, DOUBLE. */
 enum sql_kind {
-    SQL_NULL, /* as a type: that of the literal NULL, which fits every other */
+    SQL_NULL, /* as a type: the type of the literal NULL, which is compatible with every other type */
     SQL_BOOLEAN,
     SQL_INTEGER,
     SQL_BIGINT,
@@ -30,7 +32,7 @@ enum sql_kind {
 struct sql_field {
     const char *name;
     const struct sql_type *type;
-    bool keeps_case; /* nobody has declared it, so it is spelled as in the records */
+    bool keeps_case; /* no user has declared the field, so its name is spelled as in the records */
 };
 struct sql_fields {
     VECTOR(struct sql_field);
@@ -38,17 +40,20 @@ struct sql_fields {
 
 struct sql_type {
     enum sql_kind kind;
-    bool holds_times; /* STRING: a sample has shown ISO timestamps. It still equals any other STRING */
-    /* BIGINT: a schema says that it counts micro- or nanoseconds since 1970; else 0. It still equals any other BIGINT, but it becomes the
-     * right TIMESTAMP. Arithmetic gives a plain number. */
+    /* For a STRING: sampled records had ISO timestamps in it. The type still equals any other STRING. */
+    bool holds_times;
+    /* For a BIGINT whose schema says that it counts microseconds or nanoseconds since 1970: the units in one
+     * millisecond. Otherwise 0. The type still equals any other BIGINT, but a cast gives the right TIMESTAMP.
+     * Arithmetic on such a value gives a plain BIGINT. */
     int32_t units_per_ms;
-    int precision, scale;           /* DECIMAL */
-    const struct sql_type *key;     /* MAP */
-    const struct sql_type *element; /* ARRAY, and the values of a MAP */
-    struct sql_fields fields;       /* STRUCT */
+    int precision, scale;           /* of a DECIMAL */
+    const struct sql_type *key;     /* the type of a MAP's keys */
+    const struct sql_type *element; /* the type of an ARRAY's elements, or of a MAP's values */
+    struct sql_fields fields;       /* the fields of a STRUCT */
 };
 
-const struct sql_type *sql_type_of(enum sql_kind kind); /* for a kind without parameters */
+/* Returns the type for a kind that has no parameters, such as SQL_INTEGER. */
+const struct sql_type *sql_type_of(enum sql_kind kind);
 const struct sql_type *sql_type_string_of_times(void);
 const struct sql_type *sql_type_bigint_of_times(struct arena *a, int32_t units_per_ms);
 const struct sql_type *sql_type_decimal(struct arena *a, int precision, int scale);
@@ -60,16 +65,19 @@ const struct sql_type *sql_type_copy(struct arena *a, const struct sql_type *typ
 
 const char *sql_kind_name(enum sql_kind kind);
 bool sql_kind_is_number(enum sql_kind kind);
-/* As ksqlDB prints it: STRUCT<`A` DECIMAL(4, 2), `B` MAP<STRING, INTEGER>>. */
+/* Returns the type as ksqlDB prints it, such as STRUCT<`A` DECIMAL(4, 2), `B` MAP<STRING, INTEGER>>. */
 const char *sql_type_text(struct arena *a, const struct sql_type *type);
 bool sql_type_equal(const struct sql_type *x, const struct sql_type *y);
-/* The narrowest type to which both widen without a CAST. NULL: there is none. */
+/* Returns the narrowest type to which both x and y widen without a CAST, or NULL if there is no such type. */
 const struct sql_type *sql_type_common(struct arena *a, const struct sql_type *x, const struct sql_type *y);
-/* The index of the field with the same name, or -1. A declared name also finds a sampled one in another case. `guess` is tried first. */
+/* Returns the index of the field in `fields` that has the same name as `field`, or -1. A declared name also
+ * matches a name from sampled records that differs in case. The index `guess` is tried first. */
 int sql_fields_match(const struct sql_fields *fields, const struct sql_field *field, int guess);
-/* The DECIMAL that holds each value of an INTEGER, a BIGINT or a DECIMAL. */
+/* Returns the DECIMAL type that can hold every value of `type`, which is an INTEGER, a BIGINT or a
+ * DECIMAL. */
 const struct sql_type *sql_type_as_decimal(const struct sql_type *type);
-/* False if it is too deep, or has too many parts or digits. Check each type that is built from others. */
+/* Returns false if the type is nested too deeply, or has too many parts or digits. Call it for each type that
+ * is built from other types. */
 bool sql_type_is_within_limits(const struct sql_type *type);
-/* The type of `items.v[index]` in a value of an ARRAY, a MAP or a STRUCT. */
+/* Returns the type of `items.v[index]` in a value of this ARRAY, MAP or STRUCT type. */
 const struct sql_type *sql_type_of_item(const struct sql_type *type, int index);

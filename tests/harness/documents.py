@@ -35,6 +35,12 @@ def files(text):
     return {name: textwrap.dedent(block) for name, block in re.findall(r"`(\S+)`:\n\n((?:    .*\n)+)", text)}
 
 
+def fenced(text, language):
+    """The content of the text's one code block in that language."""
+    [code] = re.findall(rf"(?ms)^```{language}\n(.*?)^```", text)
+    return code
+
+
 def prompted(lines):
     """(where, command) for each line `WHERE$ COMMAND`. deploy/test_manual.py runs these."""
     return [found.groups() for found in map(PROMPT.fullmatch, lines) if found]

@@ -4,6 +4,7 @@ import fcntl
 import itertools
 import os
 import queue
+import shlex
 import shutil
 import socket
 import subprocess
@@ -54,6 +55,22 @@ def java_program(profile, source, jvm=java):
     classes = cached(f"java-{profile}-{source.stem}", [source, path], lambda directory: run(
         "javac", "-J-XX:TieredStopAtLevel=1", "-nowarn", "-proc:none", "-Xlint:-options", "-d", directory, "-cp", path, source))
     return jvm(f"{classes}:{path}", source.stem)
+
+
+def stand_in_release(directory, profile):
+    """Makes a directory look like an unpacked release, for the commands of a page: libs/ has the jars of the profile, and bin/ has
+    stand-ins for two scripts, which Maven doesn't have. Like the real scripts, they leave the file connectors to plugin.path."""
+    jars = [Path(jar) for jar in class_path(profile).split(":")]
+    for folder in "libs", "bin":
+        (directory / folder).mkdir(parents=True)
+    for jar in jars:
+        (directory / "libs" / jar.name).symlink_to(jar)
+    path = ":".join(str(jar) for jar in jars if not jar.name.startswith("connect-file"))
+    for name, main in ("connect-distributed.sh", "cli.ConnectDistributed"), ("connect-mirror-maker.sh", "mirror.MirrorMaker"):
+        script = directory / "bin" / name
+        script.write_text(f'#!/bin/sh\nexec {shlex.join(java(path, f"org.apache.kafka.connect.{main}"))} "$@"\n')
+        script.chmod(0o755)
+    return directory
 
 
 class Tools:

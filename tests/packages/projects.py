@@ -11,7 +11,7 @@ import zipfile
 from pathlib import Path
 
 from clients import toolchain
-from harness import BIN, BUILD, ROOT, kafka
+from harness import BIN, BUILD, ROOT, documents, kafka
 from harness.cache import cached, pypi_environment
 from harness.process import run
 
@@ -24,8 +24,7 @@ SECTIONS = dict(zip(PARTS[::2], PARTS[1::2]))
 
 def example(heading, language):
     """The code block of that language in a section of docs/testing.md."""
-    [code] = re.findall(rf"(?ms)^```{language}\n(.*?)^```", SECTIONS[heading])
-    return code
+    return documents.fenced(SECTIONS[heading], language)
 
 
 def with_names(source):

@@ -23,11 +23,12 @@ ONE_MACHINE = ("On one machine", "Connect an application", "Kill a node of the l
 SINGLE_NODE = ("Run a single node", "Grow from one node to three")
 THREE_MACHINES = [heading for heading in MANUAL if heading == "Connect an application"
                   or heading not in ONE_MACHINE + SINGLE_NODE + AFTER_A_FAULT]
-# The files test_guide.py in sql/, schemas/ and bucket/ run their own pages, and so do real/replication/test_resize.py and kubernetes/.
-OTHER_PAGES = sorted(page for page in (ROOT / "docs").glob("*.md")
-                     if page.stem not in ("manual", "sql", "schemas", "bucket", "balancing", "kubernetes"))
+# The files test_guide.py in sql/, schemas/ and bucket/ run their own pages, and so do real/replication/test_resize.py, kubernetes/,
+# tools/test_tour.py and applications/.
+OTHER_PAGES = sorted(page for page in (ROOT / "docs").glob("*.md") if page.stem not in (
+    "manual", "sql", "schemas", "bucket", "balancing", "kubernetes", "tour", "connect", "streams", "from-hosted-kafka"))
 # test_from_kafka.py runs the other sections of from-kafka.md.
-WITHOUT_KAFKA = ("Move the applications", "Use weir's tools with Kafka")
+WITHOUT_KAFKA = ("Use weir's tools with Kafka",)
 ORDERS = ["first order", "second order"]
 
 

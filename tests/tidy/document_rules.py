@@ -151,7 +151,6 @@ WITHOUT_PROMPT = {
     "weir sql": "README.md has a query of docs/sql.md, which tests/sql/test_guide.py runs",
     "weir acls --add --allow-principal User:sql": "tests/sql/test_server_security.py gives its server these ACLs",
     "bin/kafka-delegation-tokens.sh": "it needs Apache Kafka; tests/interop/test_tokens.py runs its class with these flags",
-    "bin/connect-mirror-maker.sh": "it needs Apache Kafka; tests/applications/test_mirror_maker.py runs it with the page's settings",
 }
 
 

@@ -100,7 +100,7 @@ static void end_wait(struct net_request *q)
 {
     list_remove(&q->turn);
     q->r.on_close = NULL;
-    request_continue(q, q->on_admitted);
+    request_continue(&q->r, q->on_admitted);
 }
 
 static void on_check_due(struct timer *timer)

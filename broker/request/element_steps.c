@@ -40,7 +40,7 @@ static void on_step_due(struct msg *msg)
     else if (q->r.handler->traits & AUDITED && !request_may_change(&q->r))
         audit_backlog_wait(&q->r, run_step);
     else
-        request_continue(q, run_step);
+        request_continue(&q->r, run_step);
 }
 
 void request_for_each(struct request *r, int32_t n, void *state, element_fn each, void (*done)(void *state))
@@ -52,13 +52,13 @@ void request_for_each(struct request *r, int32_t n, void *state, element_fn each
     run_step(r);
 }
 
-void request_continue(struct net_request *q, void (*run)(struct request *r))
+void request_continue(struct request *r, void (*run)(struct request *r))
 {
-    struct conn *c = q->r.conn;
+    struct conn *c = r->conn;
     const int64_t from = loop_spent(c->net->loop);
 
     c->paused = false;
-    run(&q->r); /* may end the request, or pause the connection again */
+    run(r); /* may end the request, or pause the connection again */
     c->busy_ns += loop_spent(c->net->loop) - from;
     conn_resume(c);
 }

@@ -390,9 +390,6 @@ void request_count(struct net_request *q);
 /* Decodes the body of a request whose API is known, and prepares `out` for the handler. Returns E_NOMEM if
  * the request is too large. */
 enum err request_decode_body(struct net_request *q, struct proto_request *head);
-/* Calls run(), the next part of a handler that has paused its connection, and then resumes reading the
- * connection. The connection must exist. */
-void request_continue(struct net_request *q, void (*run)(struct request *r));
 void request_respond_embedded(struct net_request *q); /* responds to a request that came in an Envelope */
 void request_respond_local(struct net_request *q);
 void request_end_local(struct net_request *q, int16_t first_error); /* after q->local has got its response */

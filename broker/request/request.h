@@ -156,6 +156,9 @@ void request_throttle_for_disk(struct request *r, int32_t ms);
  * its first call. On resuming, busy_ns counts against the client's request time quota. */
 void request_pause_connection(struct request *r);
 void request_resume_connection(struct request *r, int64_t busy_ns);
+/* Calls `run` for a request that has paused its connection, and then resumes the connection. `run` may end
+ * the request, or pause the connection again. r->conn must exist. */
+void request_continue(struct request *r, void (*run)(struct request *r));
 /* request_for_each() works through a long list of a request without blocking the loop. It calls each() for
  * the indexes 0 to n - 1, and then done(). A handler may use it only before the handler has waited for
  * anything.

@@ -146,46 +146,132 @@ static void pay_for_markers(struct request *r,
     request_use_quota(r, QUOTA_REQUESTS, n * QUOTA_CALL_NS);
 }
 
+/* A client's AddPartitionsToTxn.
+ *
+ * A client can learn of a new topic from one broker some milliseconds before the coordinator's broker does.
+ * If the request has only unknown partitions, the client retries. But if the request also has a known
+ * partition, that partition gets OPERATION_NOT_ATTEMPTED, and librdkafka then fails the whole transaction. So
+ * such a request first waits for the unknown partitions to appear in this broker's metadata. */
+struct client_add {
+    struct request *request;
+    struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *one;
+    struct timer timer;
+    int32_t topic, partition; /* indexes into `one`; the partitions before them were found in the metadata */
+};
+
+enum { UNKNOWN_PARTITION_WAIT_MS = 1000, UNKNOWN_PARTITION_POLL_MS = 5 };
+
+/* Skips the partitions that this broker knows. Returns true if an unknown partition follows them. */
+static bool find_unknown_partition(struct client_add *a)
+{
+    for (; a->topic < a->one->topics.n; a->topic++, a->partition = 0) {
+        const struct AddPartitionsToTxnRequest_AddPartitionsToTxnTopic *t = &a->one->topics.v[a->topic];
+        const struct image_topic *topic = image_topic_by_name(a->request->net->image, t->name);
+
+        for (; a->partition < t->partitions.n; a->partition++)
+            if (!topic || !image_partition(topic, t->partitions.v[a->partition]))
+                return true;
+    }
+    return false;
+}
+
+/* A client that may not write a topic gets its refusal at once, so the delay doesn't tell what exists. */
+static bool should_wait_for_metadata(struct client_add *a)
+{
+    bool has_known_topic = false;
+
+    if (!find_unknown_partition(a))
+        return false;
+    for (int32_t i = 0; i < a->one->topics.n; i++) {
+        const struct slice name = a->one->topics.v[i].name;
+
+        if (!may(a->request, OP_WRITE, RES_TOPIC, name))
+            return false;
+        has_known_topic |= image_topic_by_name(a->request->net->image, name) != NULL;
+    }
+    return has_known_topic && request_may_wait(a->request);
+}
+
+static void add_for_client(struct request *r)
+{
+    struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *one =
+        ((struct client_add *)r->state)->one;
+    struct coordinator_calls *calls =
+        coordinator_calls_new(r, &transaction_coordinator, respond_add_partitions);
+
+    r->state = proto_new(&AddPartitionsToTxnResponse_AddPartitionsToTxnResult_type, &r->arena, 1);
+    if (!authorize(r, OP_WRITE, RES_TRANSACTIONAL_ID, one->transactional_id))
+        coordinator_calls_refuse(calls, one, r->state, E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+    else if (check_all_partitions(r, one, r->state))
+        coordinator_calls_add(calls, one->transactional_id, one, r->state);
+    coordinator_calls_send(calls);
+}
+
+static void poll_metadata(struct timer *timer)
+{
+    struct client_add *a = container_of(timer, struct client_add, timer);
+    struct request *r = a->request;
+    const int64_t now = loop_now(r->net->loop);
+
+    if (!r->conn) { /* the client may have connected again, and have ended this transaction */
+        request_abort(r);
+    } else if (find_unknown_partition(a) && now < r->received_at + UNKNOWN_PARTITION_WAIT_MS * NS_PER_MS) {
+        timer_set(r->net->loop, timer, now + UNKNOWN_PARTITION_POLL_MS * NS_PER_MS);
+    } else {
+        request_continue(r, add_for_client);
+    }
+}
+
+static void add_partitions_for_client(struct request *r)
+{
+    const struct AddPartitionsToTxnRequest *in = r->in;
+    struct client_add *a = arena_alloc(&r->arena, sizeof(*a));
+
+    *a = (struct client_add){.request = r, .timer.fire = poll_metadata};
+    a->one = proto_new(&AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction_type, &r->arena, 1);
+    a->one->transactional_id = in->v3_and_below_transactional_id;
+    a->one->producer_id = in->v3_and_below_producer_id;
+    a->one->producer_epoch = in->v3_and_below_producer_epoch;
+    a->one->topics.v = in->v3_and_below_topics.v;
+    a->one->topics.n = in->v3_and_below_topics.n;
+    pay_for_markers(r, a->one);
+    r->state = a;
+    if (r->conn && should_wait_for_metadata(a)) {
+        request_pause_connection(r);
+        timer_set(r->net->loop, &a->timer, loop_now(r->net->loop) + UNKNOWN_PARTITION_POLL_MS * NS_PER_MS);
+    } else {
+        add_for_client(r);
+    }
+}
+
 /* Versions below 4 come from clients, for one transaction. Later versions come from brokers, for several. */
 void add_partitions_to_txn(struct request *r)
 {
     const struct AddPartitionsToTxnRequest *in = r->in;
     struct AddPartitionsToTxnResponse *out = r->out;
-    struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *one;
-    struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *result;
-    struct coordinator_calls *calls =
-        coordinator_calls_new(r, &transaction_coordinator, respond_add_partitions);
+    struct coordinator_calls *calls;
 
-    if (r->version >= 4) {
-        if (!authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME)) {
-            out->error_code = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
-            request_respond(r);
-            return;
-        }
-        request_exempt_from_quota(r);
-        PROTO_ARRAY_NEW(&r->arena, AddPartitionsToTxnResponse_AddPartitionsToTxnResult,
-                        out->results_by_transaction, in->transactions.n);
-        for (int32_t i = 0; i < in->transactions.n; i++) {
-            result = &out->results_by_transaction.v[i];
-            result->transactional_id = in->transactions.v[i].transactional_id;
-            if (check_all_partitions(r, &in->transactions.v[i], result))
-                coordinator_calls_add(calls, result->transactional_id, &in->transactions.v[i], result);
-        }
-        coordinator_calls_send(calls);
+    if (r->version < 4) {
+        add_partitions_for_client(r);
         return;
     }
-    one = proto_new(&AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction_type, &r->arena, 1);
-    one->transactional_id = in->v3_and_below_transactional_id;
-    one->producer_id = in->v3_and_below_producer_id;
-    one->producer_epoch = in->v3_and_below_producer_epoch;
-    one->topics.v = in->v3_and_below_topics.v;
-    one->topics.n = in->v3_and_below_topics.n;
-    pay_for_markers(r, one);
-    r->state = result = proto_new(&AddPartitionsToTxnResponse_AddPartitionsToTxnResult_type, &r->arena, 1);
-    if (!authorize(r, OP_WRITE, RES_TRANSACTIONAL_ID, one->transactional_id))
-        coordinator_calls_refuse(calls, one, result, E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
-    else if (check_all_partitions(r, one, result))
-        coordinator_calls_add(calls, one->transactional_id, one, result);
+    if (!authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME)) {
+        out->error_code = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
+        request_respond(r);
+        return;
+    }
+    request_exempt_from_quota(r);
+    calls = coordinator_calls_new(r, &transaction_coordinator, respond_add_partitions);
+    PROTO_ARRAY_NEW(&r->arena, AddPartitionsToTxnResponse_AddPartitionsToTxnResult,
+                    out->results_by_transaction, in->transactions.n);
+    for (int32_t i = 0; i < in->transactions.n; i++) {
+        struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *result =
+            &out->results_by_transaction.v[i];
+
+        result->transactional_id = in->transactions.v[i].transactional_id;
+        if (check_all_partitions(r, &in->transactions.v[i], result))
+            coordinator_calls_add(calls, result->transactional_id, &in->transactions.v[i], result);
+    }
     coordinator_calls_send(calls);
 }
 

@@ -75,6 +75,55 @@ TEST(verification, a_partition_that_was_not_added_is_refused)
     node_world_drop(w);
 }
 
+/* Sends a request on connection 1 that adds the partitions t-0 and new-0. */
+static void add_with_new_topic(struct node_world *w, struct txn_producer p)
+{
+    struct AddPartitionsToTxnRequest *in = (void *)txn_add_request(&w->requests[1], p, "t");
+    const struct AddPartitionsToTxnRequest_AddPartitionsToTxnTopic known = in->v3_and_below_topics.v[0];
+
+    PROTO_ARRAY_NEW(&w->requests[1].arena, AddPartitionsToTxnRequest_AddPartitionsToTxnTopic,
+                    in->v3_and_below_topics, 2);
+    in->v3_and_below_topics.v[0] = in->v3_and_below_topics.v[1] = known;
+    in->v3_and_below_topics.v[1].name = SLICE("new");
+    node_send(w, 1, ADD_VERSION, in);
+}
+
+static int16_t add_error_of_topic(const struct AddPartitionsToTxnResponse *out, int i)
+{
+    return out->results_by_topic_v3_and_below.v[i].results_by_partition.v[0].partition_error_code;
+}
+
+/* A transaction doesn't fail because its coordinator learns of a new topic a moment later than the client. */
+TEST(verification, the_coordinator_waits_for_a_new_topic)
+{
+    struct node_world *w = single_node(1, NULL);
+    const struct AddPartitionsToTxnResponse *out;
+
+    add_with_new_topic(w, producer_new(w));
+    node_run(w, 500);
+    CHECK_EQ(node_topic(w, "new", 1, NULL, 0), 0);
+    out = node_wait(w, 1, 100);
+    CHECK_EQ(add_error_of_topic(out, 0), 0);
+    CHECK_EQ(add_error_of_topic(out, 1), 0);
+    node_world_drop(w);
+}
+
+/* If the topic doesn't appear within a second, the client gets Kafka's errors. */
+TEST(verification, a_topic_that_does_not_appear_is_refused)
+{
+    struct node_world *w = single_node(1, NULL);
+    const struct txn_producer p = producer_new(w);
+    const struct AddPartitionsToTxnResponse *out;
+
+    add_with_new_topic(w, p);
+    out = node_wait(w, 1, 1100);
+    CHECK_EQ(add_error_of_topic(out, 0), err_wire(E_OPERATION_NOT_ATTEMPTED));
+    CHECK_EQ(add_error_of_topic(out, 1), err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
+    add_with_new_topic(w, p); /* a node that stops during the wait leaks nothing */
+    node_run(w, 10);
+    node_world_drop(w);
+}
+
 /* With transaction version 2, the broker adds the partition to the transaction, so the partition gets the commit marker. */
 TEST(verification, a_partition_is_added_for_clients_of_version_2)
 {

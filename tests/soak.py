@@ -29,6 +29,7 @@ FIRST_SEED = random.Random(VERSION).randrange(10 ** 12)
 AMOUNTS = {"SEEDS": "300", "SHORT_SEEDS": "5000", "SECONDS": "120", "MINUTES": "30"}
 RANDOM_FAULTS = "tests/real/replication/test_random_faults.py"
 MIXED_FAULTS = "tests/migration/test_mixed_faults.py"
+AGEING = "tests/real/ageing"
 ROUND_TRIP = "tests/migration/test_round_trip.py"
 
 # Tests of real processes wait most of the time, so the parts that only compute run meanwhile, with a low priority. At the
@@ -42,7 +43,8 @@ OTHER_PARTS = [f"--ignore=tests/{folder}" for folder in "unit sim fuzz applicati
 PARTS = {
     "faults": Part(REAL, 32, "opt", ["integration-build"], 0, [RANDOM_FAULTS, "-m", "soak"]),
     "long": Part(REAL, 35, "opt", ["integration-build"], 1, ["tests", "-m", "soak and not kafka and not quiet", *OTHER_PARTS,
-                                                             f"--ignore={RANDOM_FAULTS}"]),
+                                                             f"--ignore={RANDOM_FAULTS}", f"--ignore={AGEING}"]),
+    "ageing": Part(REAL, 61, "opt", ["integration-build"], 0, [AGEING, "-m", "soak"]),
     "mixed": Part(REAL, 32, "opt", ["integration-build"], 0, [MIXED_FAULTS]),
     "kafka": Part(REAL, 20, "opt", ["integration-build"], 2, ["tests", "-m", "kafka", "--ignore=tests/migration", "--ignore=tests/deploy"]),
     "fuzzers": Part(REAL, 30, "fuzz", ["fuzz-build"], 2, ["tests/fuzz"]),  # they run for a fixed time, so they need a normal priority

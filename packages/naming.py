@@ -37,7 +37,7 @@ SPELLINGS = [(r"(?<=build/packages/)\S+(?=-py3-none-)", wheel_stem()),
              (r"(?<=<artifactId>)[^<]+", NAMES["MAVEN_ARTIFACT"]),
              (r"(?<=<version>)[^<]+", NAMES["VERSION"]),
              (r'(?m)(?<=^module )\S+$|(?<=-require )[^@]+|(?<=-replace )[^=]+|(?<=")[^"\s]+(?=/weirtest")', NAMES["GO_MODULE"])]
-FILES = ["packages/go/go.mod", "docs/testing.md", "README.md"]
+FILES = ["packages/go/go.mod", "docs/testing.md"]
 
 
 def main(flag=None):

@@ -52,10 +52,6 @@ class Row:
     has_java_client: bool = False  # then weir needs a warm-up too
     is_start: bool = False  # it measures the start of a process, which is never warm for its users either
 
-    @property
-    def has_headline(self):
-        return any(figure.headline for figure in self.figures)
-
 
 def observed(site, turn, seconds):
     """Takes a turn, and adds how busy the machine and the compilers were. A turn that also prepares or waits returns its own, from a Span."""

@@ -4,7 +4,6 @@ from statistics import median
 from harness import kafka
 
 SATURATED = 0.7  # of all cores; above it, most of a latency is the wait for one
-WEAKEST = 3  # README.md also shows so many figures in which weir gains least
 
 
 def values(result, figure_key, of):
@@ -67,9 +66,10 @@ def measured(rows, results):
 
 
 def headlines(lines):
+    """The lines for README.md: the headline figures, and the other figure in which weir gains least."""
     others = [(what, result, figure) for what, result, figure in lines if not figure.headline and not why_no_gain(result, figure)]
     others.sort(key=lambda line: median(gains_of_pairs(*line[1:])), reverse=True)
-    return [(what, result, figure) for what, result, figure in lines if figure.headline] + others[-WEAKEST:]
+    return [(what, result, figure) for what, result, figure in lines if figure.headline] + others[-1:]
 
 
 def gains(title, lines):

@@ -39,10 +39,6 @@ def test_each_example_has_a_test():
         "pytest", "Three nodes and a kill", "JUnit", "Spring Boot", "Node.js", "Go"}
 
 
-def test_the_readme_shows_the_beginning_of_the_example_for_pytest():
-    assert "\n".join(example("pytest", "python").splitlines()[2:6]) in (ROOT / "README.md").read_text()
-
-
 def test_the_documents_and_the_go_module_have_the_chosen_names():
     run(sys.executable, "-B", ROOT / "packages/naming.py", "--check")
 

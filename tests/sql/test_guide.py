@@ -11,8 +11,3 @@ def test_the_commands_print_what_the_guide_shows(node, tmp_path):
     for command, shown in examples(GUIDE):
         command = command.replace(":8088", f":{port}").replace("sql server", f"sql server --port {port}")
         terminal.type(command, shown, repeat=bool(terminal.job and shown))  # the job's results take a moment
-
-
-def test_the_query_of_the_readme_is_in_the_guide():
-    [query] = [line for line in documents.split((ROOT / "README.md").read_text())[1] if line.startswith("weir sql")]
-    assert f"desk$ {query}" in documents.split(GUIDE)[1]

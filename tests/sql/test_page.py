@@ -745,7 +745,7 @@ def shop_orders():
 
 @pytest.mark.soak
 def test_each_view_fits_a_desktop_and_a_phone(broker, page, tmp_path):
-    """The pictures go to build/results. To renew the README's, run this test alone, and copy sql.png from there to docs."""
+    """The pictures go to build/results. To renew that of docs/sql.md, run this test alone, and copy sql.png from there to docs."""
     def check(name, *texts):
         page.wait_for_texts(*texts)
         for width in page.screens(f"ui-{name}"):

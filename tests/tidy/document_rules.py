@@ -148,7 +148,6 @@ WITHOUT_PROMPT = {
     **dict.fromkeys(["make bench", "make bench-metadata"], "it needs a quiet machine for many minutes"),
     "docker": "it needs a container engine; tests/deploy/test_image.py does the same in `make soak`",
     "weir server": "it runs until it is stopped, or needs the reader's own file; tests/tools starts nodes with these flags",
-    "weir sql": "README.md has a query of docs/sql.md, which tests/sql/test_guide.py runs",
     "weir acls --add --allow-principal User:sql": "tests/sql/test_server_security.py gives its server these ACLs",
     "bin/kafka-delegation-tokens.sh": "it needs Apache Kafka; tests/interop/test_tokens.py runs its class with these flags",
 }

@@ -28,7 +28,7 @@ def traffic(topic, **settings):
 def traffic_figures(cpu_target=None, p99_target=None, headline=False):
     return [Figure("us", "µs", "processor time for a record", cpu_target, headline=headline),
             Figure("switches", "", "wake-ups for a record"),
-            Figure("p50_ms", "ms", "time to the acknowledgement, median", latency=True, headline=headline),
+            Figure("p50_ms", "ms", "time to the acknowledgement, median", latency=True),
             Figure("p99_ms", "ms", "time to the acknowledgement, 99th percentile", p99_target, latency=True)]
 
 
@@ -106,13 +106,13 @@ ROWS = [
         traffic_figures(cpu_target=Target(1.3, "floor"), headline=True), floor=floors.trickle),
     # On two slow cores, 500 a second nearly saturate Kafka. This row compares latencies even there.
     Row("light", "200 single records a second", traffic("light", partitions=12, rate=200, size=200, linger_ms=0),
-        traffic_figures(headline=True)),
+        traffic_figures()),
     Row("steady", "20,000 records of 1 KB a second", traffic("steady", **STEADY), traffic_figures()),
     Row("checkpoints", "20,000 records of 1 KB a second, over three checkpoints", traffic("checkpoints", **STEADY),
         traffic_figures(p99_target=Target(10))[2:], seconds=CHECKPOINT_S, turns=3, systems=("weir",)),
     Row("full_speed", "Java producer at full speed", full_speed, [
         Figure("us", "µs", "processor time for a record of 1 KB", headline=True),
-        Figure("all_us", "µs", "processor time with the kernel's threads", Target(1.2, "floor"), headline=True),
+        Figure("all_us", "µs", "processor time with the kernel's threads", Target(1.2, "floor")),
         Figure("per_s", "/s", "records a second"),
         Figure("mib", "MiB", "memory of a node", headline=True)], has_java_client=True, floor=floors.full_speed, seconds=4),
     Row("consumer", "Java consumer at full speed", consumer, [

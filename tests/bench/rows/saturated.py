@@ -81,9 +81,9 @@ def saturate(name, records, size, cores=on_one_core, codec=0):
 
 ROWS = [
     Row("core_records", "three nodes on one core, single records", saturate("core-records", 1, 200),
-        [Figure("per_s", "/s", "records a second", headline=True)], seconds=3),
+        [Figure("per_s", "/s", "records a second")], seconds=3),
     Row("core_batches", "three nodes on one core, batches of 15 KB", saturate("core-batches", 15, 1000),
-        [Figure("mb_per_s", "MB/s", "throughput", headline=True)], seconds=3),
+        [Figure("mb_per_s", "MB/s", "throughput")], seconds=3),
     # Each batch is small enough that its serving loop decompresses it, and so the serving loops need all cores.
     Row("all_cores", "one node on all cores, zstd batches of 15 KB", saturate("all-cores", 15, 1000, on_all_cores, ZSTD),
         [Figure("mb_per_s", "MB/s", "throughput")], site=one_node, seconds=3, systems=("weir",), published=False),

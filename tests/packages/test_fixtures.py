@@ -7,7 +7,7 @@ import pytest
 from harness import ROOT
 from harness.process import run
 from harness.wait import until
-from packages.projects import LANGUAGES, NAMING, SECTIONS, Node, Python, ThisMachine, example
+from packages.projects import LANGUAGES, NAMING, SECTIONS, Node, Python, ThisMachine
 
 pytestmark = pytest.mark.no_sanitizer
 LOG = "ready for clients"  # a line of each node's log

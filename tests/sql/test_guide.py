@@ -1,5 +1,5 @@
 """Runs the commands of docs/sql.md as they are written. Only their ports differ."""
-from harness import ROOT, documents
+from harness import ROOT
 from harness.ports import free_port
 from harness.terminal import Terminal, examples
 

@@ -1,5 +1,7 @@
-/* What all logs of one loop share: open files, cached index pages, limits, and the log directories.
- * Loop: one. Nothing here keeps a timer: the owner calls log_env_run_due(). */
+/* The environment that all partition logs of one event loop share: a cache of open files, a cache of index
+ * pages, limits, and the log directories.
+ * Loop: an environment belongs to one loop. It keeps no timer, so its owner must call log_env_run_due() when
+ *       work is due. */
 #pragma once
 #include "base/compression/codec.h"
 #include "log/dir/dir.h"
@@ -11,32 +13,47 @@ struct log_env;
 struct log_env_config {
     struct io *io;
     struct codec_cache *codecs;
-    int files_max;       /* limit of open descriptors; at least SEGMENT_FILES */
-    int index_pages_max; /* cached index pages of 4 KB */
+    int files_max;       /* the most file descriptors to keep open; at least SEGMENT_FILES */
+    int index_pages_max; /* the most index pages to cache; a page has 4 KB */
     int64_t producer_expiration_ms;
-    /* Memory limit for the producer state of all logs. owners.c divides it. 0: no limit. */
+    /* Memory limit for the producer state of all logs together, or 0 for no limit. producers/owners.c divides
+     * this memory among users. */
     int64_t producers_bytes_max;
-    /* Segment limit for all logs together. Beyond it, logs with many segments roll less often (append.c). 0: no limit. */
+    /* When all logs together have more segments than this, the logs with many segments roll less often
+     * (append.c). 0 means no limit. */
     int64_t segments_max;
-    /* For a serving loop. log_append() waits for no sync: the owner syncs when log_sync_due() says so. Reads return E_COLD or E_PENDING. */
+    /* Set for a loop that serves clients, and so must not wait for the disk. log_append() then never syncs:
+     * the caller syncs when log_sync_due() says so. A read that would have to wait returns E_COLD or
+     * E_PENDING (read.h). */
     bool never_wait;
-    /* A segment is on disk before the next one exists, so a power cut leaves no gap. Not with `never_wait`. */
+    /* Sync each segment before the next segment is created, so that a power cut leaves no gap between them.
+     * Can't be combined with `never_wait`. */
     bool syncs_before_roll;
-    bool silent;       /* failed directories aren't logged here; the owner does it (log_dir.why) */
-    int64_t keep_free; /* appends that would leave fewer free bytes on the disk get E_FULL; 0: no limit */
-    /* When it rises, appends check the free space again, so that they don't use a released reserve (reserve.h). May be NULL. */
+    /* Don't write a message when a log directory fails. The environment's owner writes it, from
+     * log_dir.why. */
+    bool silent;
+    /* An append that would leave fewer free bytes than this on the disk gets E_FULL. 0 means no limit. */
+    int64_t keep_free;
+    /* A counter that rises whenever the file that reserves disk space for metadata is deleted
+     * (dir/reserve.h). Appends then check the free space again, so that records don't take the released
+     * space. May be NULL. */
     const atomic_uint *reserve_releases;
     /* Called once for each directory that goes offline. May be NULL. */
     void (*failed)(void *arg, struct log_dir *dir);
-    /* Called once when log_has_failed() becomes true; for a log that is lent, when it comes back. May be NULL. */
+    /* Called once when log_has_failed() becomes true. If another thread has the log (lend.h), the call comes
+     * when the log is returned. May be NULL. */
     void (*log_failed)(void *arg, struct log *log);
-    /* A write to that log directory has found no space. May be NULL. For a log that is lent, it runs on the borrower's thread. */
+    /* Called when a write to the log directory `dir` finds the disk full. If another thread has the log
+     * (lend.h), the call runs on that thread. May be NULL. */
     void (*no_space)(void *arg, const char *dir);
-    /* That log directory has a new file of set_aside.h. May be NULL. It runs on the same thread as `no_space`. */
+    /* Called when records were saved to a new weir-set-aside file (set_aside.h) in the log directory `dir`.
+     * It runs on the thread that is using the log. May be NULL. */
     void (*set_aside)(void *arg, const char *dir);
-    /* With `never_wait`: a read of this log returns E_PENDING until log_reindex() has run. Returns false if it won't run. */
+    /* Only with `never_wait`. Asks the environment's owner to run log_reindex() on this log, because reads
+     * return E_PENDING until that has run. The callback returns false if log_reindex() won't run. */
     bool (*needs_reindex)(void *arg, struct log *log);
-    /* log_damage() of a loaded log has grown. May be NULL. It runs inside calls such as log_read(), and not while the log is lent. */
+    /* Called when more offsets of a loaded log are found damaged (log_damage()). It runs inside calls such as
+     * log_read(), but never while another thread has the log (lend.h). May be NULL. */
     void (*damaged)(void *arg, struct log *log);
     void *arg;
 };
@@ -47,14 +64,18 @@ struct log_counters {
 struct log_env *log_env_new(const struct log_env_config *config);
 void log_env_drop(struct log_env *env); /* close all its logs first */
 void log_env_set_producer_expiration(struct log_env *env, int64_t ms);
-/* Returns the same object for the same path. */
+/* Returns the environment's state for the log directory at `path`. The same path always gives the same
+ * object. */
 struct log_dir *log_env_dir(struct log_env *env, const char *path);
-/* Takes the directory offline, and logs the error `why` and the failed operation `what`. If `why` is E_KAFKA_STORAGE_ERROR, another loop
- * has already logged it. */
+/* Takes the log directory offline, and writes a message with the error `why` and the failed operation `what`.
+ * If `why` is E_KAFKA_STORAGE_ERROR, another loop has already written that message. */
 void log_dir_fail(struct log_env *env, struct log_dir *dir, enum err why, const char *what);
 const struct log_counters *log_env_counters(const struct log_env *env);
-/* Closes idle files. Returns the wall time at which to call it again; INT64_MAX: no file is open. */
+/* Closes the files that haven't been used for a while. Returns the wall-clock time at which to call it again,
+ * or INT64_MAX if no file is open. */
 int64_t log_env_close_idle(struct log_env *env, int64_t now_ms);
-/* The same, but also deletes the files whose delay has expired. A serving loop has the pool do that (removals.h). */
+/* Like log_env_close_idle(), but also removes the files of deleted segments and logs whose
+ * file.delete.delay.ms has passed. A serving loop has the thread pool remove those files instead
+ * (dir/removals.h). */
 int64_t log_env_run_due(struct log_env *env, int64_t now_ms);
 int log_env_files_open(const struct log_env *env);

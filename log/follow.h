@@ -1,24 +1,33 @@
-/* How a replica comes to equal its source: a follower its leader, or the copy of a move the log that is moved. Pure.
+/* The rules by which a replica's log becomes equal to the log of its source: when the replica appends,
+ * truncates, starts anew or waits. The source of a follower is its leader. When a log moves to another
+ * directory, the source of the new copy is the original log. These functions do no I/O.
  *
  *     the replica's end and last epoch ─► follow_answer() at the source ─► follow_decide() at the replica ─► one step, and again
  *
- * Both look only at claims, never at damage. Two logs that have the same leader epoch at an offset are equal up to it. The source may be
- * Kafka or a faulty node, so no answer fails an assertion.
+ * Both functions look only at each log's "claim": its start offset, end offset and leader epochs, whether or
+ * not some records are damaged. Two logs that have the same leader epoch at an offset are equal up to that
+ * offset. The source may be Kafka or a faulty node, so no answer can fail an assertion.
  *
- * Always: 1. A replica appends, or raises its start, only if the source has found no difference.
- *            While a truncation waits for disk space, that holds for the part of the log that stays.
- *         2. A truncation removes at least one offset, and none before the start. So each replica converges, whatever it claims.
- *         3. A replica sets aside the records that it removes, unless nobody can miss them. That is so if its whole log lies before the
- *            source's start, or if it is in the ISR and removes nothing below its high watermark. The leader of an ISR has all
- *            committed records. Raising the start sets nothing aside: the source has deleted those records on purpose.
- *         4. The start never passes the replica's high watermark, except by a restart at the source's start.
- *         5. No replica removes records because of what an unverified source has read from its disk, until that source has looked
- *            for holes in its log. */
+ * Always:
+ * 1. A replica appends, or raises its start offset, only if the source has found no difference between the
+ *    logs. While a truncation waits for disk space, that holds for the part of the log that will stay.
+ * 2. A truncation removes at least one offset, and none before the start offset. So each replica converges,
+ *    whatever it claims.
+ * 3. A replica saves a copy of the records that it removes (set_aside.h), except in two cases in which nobody
+ *    can miss them. Either its whole log lies before the source's start offset. Or the replica is in the ISR
+ *    and removes nothing below its high watermark, because the leader of an ISR has all committed records.
+ *    Raising the start offset saves no copy, because the source has deleted those records on purpose.
+ * 4. The replica's start offset never passes its high watermark, except when the replica restarts at the
+ *    source's start offset.
+ * 5. An unverified source (manifest.h) may have lost files. So no replica removes records because of offsets
+ *    that such a source has read from its disk, until that source has looked for holes in its log. */
 #pragma once
 #include "log/log.h"
 
 struct log_past;
 
+/* Which records a log says it has: its start offset, end offset and leader epochs. That includes records that
+ * are damaged. */
 struct log_claim {
     int64_t start, end;
     const struct epochs *epochs;
@@ -34,13 +43,17 @@ static inline struct log_claim log_claim(const struct log *log)
 struct follow_source {
     struct log_claim log;
     int32_t leader_epoch;
-    /* The records before it were deleted on purpose. Below log.start only if the log is unverified: it may have lost files. */
+    /* The records before this offset were deleted on purpose. It equals log.start, unless the log is
+     * unverified (manifest.h): such a log may have lost its first files, so this offset may be lower. */
     int64_t confirmed_start;
-    /* Up to here, the claim is only what the disk says; -1: followers may rely on all of it. */
+    /* Up to this offset, the source knows its offsets and epochs only from an unverified disk, so followers
+     * must not truncate because of them. -1 if followers may rely on the whole log. */
     int64_t unverified_end;
-    /* The offsets from the partition's start to the log's, which only the bucket has; empty as a rule. */
+    /* The offsets of a tiered partition that only the bucket has: from the partition's start offset to the
+     * local log's. Usually empty. */
     struct offset_range offloaded;
-    /* The leader epoch before the log's start, or else the one at it. It counts if the log lacks the epochs of those offsets. */
+    /* The leader epoch of the record just before the local log's start, or else that of the record at the
+     * start. It is used if the log lacks the epochs of the `offloaded` offsets. */
     int32_t epoch_at_start;
 };
 
@@ -49,21 +62,31 @@ enum follow_verdict {
     FOLLOW_DIVERGES,
     FOLLOW_OUT_OF_RANGE,
     FOLLOW_WITHHELD,
-    FOLLOW_OFFLOADED /* `start` is that of the source's log, and no reason to delete anything */
+    /* The replica needs records that only the bucket has. follow_answer.start is then the start of the
+     * source's local log, and is no reason to delete records. */
+    FOLLOW_OFFLOADED
 };
 
 struct follow_answer {
     enum follow_verdict verdict;
     int32_t leader_epoch;
-    int64_t start; /* -1: not known. Kafka sends no offsets with an error */
-    /* FOLLOW_DIVERGES: the last epoch that both may have, and its end at the source. */
+    /* The source's start offset, or -1 if it isn't known: Kafka sends no offsets with an error. */
+    int64_t start;
+    /* Only with FOLLOW_DIVERGES: the last leader epoch that both logs may share, and the offset at which that
+     * epoch ends in the source's log. */
     struct epoch_end diverging;
-    struct offset_range batch; /* FOLLOW_MATCHES: the first batch that the source has read; empty: none */
+    /* Only with FOLLOW_MATCHES: the offsets of the first batch that the source has read for the replica.
+     * Empty if there is no batch. */
+    struct offset_range batch;
 };
 
-/* Where `epoch` ends in a leader's log. Unlike epochs_end_of(), it knows the epochs in which nothing was appended. */
+/* Returns where `epoch` ends in the log of a leader whose current epoch is `leader_epoch`. Unlike
+ * epochs_end_of(), it also answers for the latest epochs in which nothing was appended: those end at the
+ * log's end. */
 struct epoch_end follow_epoch_end(struct log_claim log, int32_t leader_epoch, int32_t epoch);
-/* Answers a replica that ends at `offset`. last_epoch is -1 if it has none. The caller adds the batch. */
+/* Compares a replica's log with the source's log, as for a Fetch request. The replica's log ends at `offset`,
+ * and `last_epoch` is the leader epoch of its last batch, or -1 if it has none. The caller fills in the
+ * result's `batch`. */
 struct follow_answer follow_answer(const struct follow_source *source, int64_t offset, int32_t last_epoch);
 
 /* ---- at the replica ---- */
@@ -71,11 +94,14 @@ struct follow_answer follow_answer(const struct follow_source *source, int64_t o
 struct follow_replica {
     struct log_claim log;
     int64_t hw;
-    /* follow_confirmed_end(). A difference after it may be its own disk's fault, and so shows no loss. */
+    /* The result of follow_confirmed_end(): up to this offset, the log is known to be what the replica has
+     * copied from its last leader. A difference after this offset may be the fault of the replica's own disk,
+     * and so doesn't show that committed records were lost. */
     int64_t vouched_end;
-    int32_t unclean_epoch; /* of the last leader that is known to have been elected uncleanly; 0: none */
+    /* The epoch of the last leader that is known to have been elected uncleanly, or 0 if there is none. */
+    int32_t unclean_epoch;
     bool in_isr;
-    bool is_compacted; /* its topic is */
+    bool is_compacted; /* the replica's topic is compacted */
 };
 
 enum follow_action {
@@ -83,38 +109,55 @@ enum follow_action {
     FOLLOW_APPEND,
     FOLLOW_RAISE_START,
     FOLLOW_TRUNCATE,
-    FOLLOW_RESTART,   /* remove all records, and begin anew */
-    FOLLOW_ASK_START, /* and decide again */
+    FOLLOW_RESTART,   /* remove all records, and restart the log at follow_step.offset */
+    FOLLOW_ASK_START, /* ask the source for its start offset, and then decide again */
     FOLLOW_WAIT       /* the answer allows no step; ask again later */
 };
 
 struct follow_step {
     enum follow_action action;
-    int64_t offset;              /* to raise the start to, truncate at, or restart at */
-    bool sets_aside;             /* the records that it removes */
-    int64_t committed_end;       /* of those, the ones before this offset count as committed */
-    int64_t saved_end;           /* those before it are in the bucket, and aren't set aside */
-    bool offloads;               /* FOLLOW_RESTART: the records before `offset` still exist (past.h) */
-    const struct log_past *past; /* of those; NULL: it isn't known */
+    int64_t offset;        /* the new start offset, or where to truncate or restart the log */
+    bool sets_aside;       /* save a copy of the records that this step removes (set_aside.h) */
+    int64_t committed_end; /* the removed records before this offset count as committed */
+    /* The removed records before this offset are in the bucket, so no copy of them is set aside. */
+    int64_t saved_end;
+    /* Only with FOLLOW_RESTART: the records before `offset` aren't deleted, but exist in the bucket
+     * (past.h). */
+    bool offloads;
+    /* The leader epochs and producer state of the records in the bucket, or NULL if they aren't known. */
+    const struct log_past *past;
 };
 
 struct follow_step follow_decide(const struct follow_replica *replica, const struct follow_answer *answer);
-/* The restart of a replica that doesn't continue the records in the bucket. */
+/* Returns the FOLLOW_RESTART step for a replica of a tiered partition whose log doesn't continue the records
+ * in the bucket, which `past` describes. The replica restarts at past->end. */
 struct follow_step follow_decide_for_past(const struct follow_replica *replica, const struct log_past *past);
 
-/* ---- the entry by which a replica remembers its leader's epochs (broker/data/replica/followed_epoch.c) ---- */
+/* ---- the "entry": the leader epochs that a replica has stored when it began to follow a leader ----
+ * After a crash, the entry shows which part of the log is that leader's (dir/epoch_journal.h,
+ * broker/data/replica/followed_epoch.c). */
 
-/* For a log that agrees with the leader's, and has all records of earlier epochs. The entry also serves if it is cut down to `kept_end`. */
+/* Builds in `out` the leader epochs that a follower stores for its current leader (dir/epoch_journal.h). The
+ * log must agree with the leader's log, and have all records of the epochs before `leader_epoch`. The entry
+ * reaches back far enough to stay usable if the log is later cut down to `kept_end`. */
 void follow_make_entry(struct log_claim log, int32_t leader_epoch, int64_t kept_end, struct epochs *out);
-/* The log is a part of that leader's up to this offset; log.start: the entry shows nothing. */
+/* Compares the log's leader epochs with `entry`, the epochs that the replica has stored for its last leader.
+ * Returns the offset up to which they agree, so that the log is a part of that leader's log. Returns
+ * log.start if the entry confirms nothing. */
 int64_t follow_confirmed_end(struct log_claim log, const struct epochs *entry);
-/* True if a new entry for the same leader would confirm more. In a copy of a compacted log, an epoch may begin later than expected. */
+/* True if the stored leader epochs in `entry` should be written anew, because a new entry for the same leader
+ * would confirm more of the log. That happens in a copy of a compacted log, where an epoch may begin later
+ * than the entry expected. */
 bool follow_entry_is_outdated(struct log_claim log, const struct epochs *entry);
-/* One flipped bit in a leader epoch of the recovered tail (manifest.h) could make a fork look like the source's log. So a replica first
- * "probes": it fetches from the start of each epoch that the entry doesn't confirm. Returns the first such offset; -1: there is none. */
+/* No checksum covers the leader epochs of `tail`, the batches that recovery has found beyond the manifest
+ * (manifest.h, rule 8). One flipped bit there could make a diverged log look like the source's log. So a
+ * replica first "probes": it fetches from the start of each epoch that its stored epochs, `entry`, don't
+ * confirm, and compares the batches. Returns the first offset to probe, or -1 if no probe is needed. */
 int64_t follow_probe_end(struct log_claim log, const struct epochs *entry, struct offset_range tail);
-/* Truncates at the first of the source's batches that has another epoch here, or that differs from the replica's last batch. One wrong
- * epoch hides only one wrong batch, because the source rejects the epochs after that batch. last_crc is 0 if it isn't known. */
+/* Compares the `batches` that a probe has fetched from the source (see follow_probe_end()) with the replica's
+ * log. The returned step truncates at the first batch whose leader epoch differs in the two logs, or whose
+ * CRC differs from that of the replica's last batch. `last_crc` is that CRC, or 0 if it isn't known. One
+ * wrong epoch can hide only one wrong batch, because the source rejects the epochs after that batch. */
 struct follow_step follow_decide_after_probe(const struct follow_replica *replica,
                                              const struct follow_answer *answer, struct slice batches,
                                              uint32_t last_crc);

@@ -1,106 +1,159 @@
-/* A log's manifest says what its files must contain. What differs from it is damaged.
+/* Detects lost, truncated or exchanged segment files, which the CRCs of batches can't show. Each log has a
+ * "manifest" that says what its files must contain. Whatever differs from the manifest counts as damaged.
  *
- * 1. Each segment has its row in memory (segment.row), also if its files are missing. An append extends the row from the bytes in memory.
- * 2. The offsets between a row's end and the next row's base never had batches in this log.
- * 3. A row of a verified log is taken from the disk only if the bytes were checked against the row before.
- * 4. Only an unverified log has `unscanned` segments. Their rows have the size and the end that were found on the disk; max_timestamp and
- *    headers_crc mean nothing.
- * 5. The file (manifest_file.h) describes only synced bytes. A LOG_SYNC_ALL writes it if anything but the active segment's row has changed.
- *    That row is in the tip, which the owner saves with its checkpoint.
- * 6. It is written before files that it describes are truncated, deleted or replaced. If a full disk refuses that, it is removed instead, and
- *    a crash before the next one leaves the log unverified.
- * 7. Beyond it, recovery believes no gap and no falling leader epoch. After such an append log_flush_due() is true, and any sync writes it.
- * 8. The batches that recovery finds beyond the manifest are the log's "recovered tail". Their records are believed. But no CRC covers
- *    their leader epochs, so later manifests still name these offsets, until the high watermark has passed them. Nothing waits for that.
+ * Words:
+ * - A "row" describes one segment: its offsets, its size and its checksums.
+ * - The "tip" describes the log's end, above all with the active segment's row. The tips of all logs of a log
+ *   directory are saved in one checkpoint file, so that a log that only grows needs no new manifest file.
+ * - A log is "verified" if a manifest shows that the log is complete. Otherwise it is "unverified", for
+ *   example after Kafka has written it.
+ * - A segment is "unscanned" until its batches have been read once to compute its row.
  *
- * The metadata log has no manifest, because the quorum keeps its end. It is always unverified. */
+ * Rules:
+ * 1. Each segment has its row in memory (segment.row), even if its files are missing. An append extends the
+ *    row from the bytes in memory.
+ * 2. The offsets between a row's end and the next row's base offset never had batches in this log.
+ * 3. A verified log computes a row from bytes on the disk only if those bytes were checked against the
+ *    previous version of the row.
+ * 4. Only an unverified log has unscanned segments. Their rows have the size and the end offset that were
+ *    found on the disk, and their max_timestamp and headers_crc mean nothing.
+ * 5. The manifest file (manifest_file.h) describes only synced bytes. A LOG_SYNC_ALL writes the file if
+ *    anything but the active segment's row has changed. That row is in the tip, which the log's owner saves
+ *    with its checkpoint.
+ * 6. The manifest file is written before any file that it describes is truncated, deleted or replaced. If the
+ *    disk is too full for that, the manifest file is removed instead. A crash before the next manifest is
+ *    written then leaves the log unverified.
+ * 7. Beyond what the manifest describes, recovery accepts no gap in the offsets and no falling leader epoch.
+ *    So after an append with such a gap or epoch, log_flush_due() is true, and any sync writes the manifest.
+ * 8. The batches that recovery finds beyond the manifest are the log's "recovered tail". Their records are
+ *    accepted. But no CRC covers their leader epochs, so later manifests still mark these offsets, until the
+ *    high watermark has passed them. Nothing waits for that.
+ *
+ * The metadata log has no manifest, because the Raft quorum keeps track of its end. That log is always
+ * unverified. */
 #pragma once
 #include "log/damage/ranges.h"
 #include "proto/batch.h"
 
 struct log;
 
-/* ---- rows; pure ---- */
+/* ---- rows, each of which describes one segment; no I/O ---- */
 
 struct manifest_row {
     int64_t base;
-    int64_t end;                 /* the offset after its last batch; base: it has none */
-    int64_t size;                /* of .log */
-    int64_t max_timestamp;       /* -1: none */
-    uint32_t headers_crc;        /* of the headers of all its batches, one after the other */
-    uint32_t aborted_n;          /* rows of .txnindex */
-    uint32_t aborted_crc;        /* of that file */
-    bool compacted;              /* it has a gap, or a batch that lacks records */
-    uint32_t last_len, last_crc; /* of its last batch; 0: not known. Only a tip saves them */
+    int64_t end;           /* the offset after the segment's last batch; `base` if it has no batch */
+    int64_t size;          /* bytes in the segment's .log file */
+    int64_t max_timestamp; /* -1 if no batch has a timestamp */
+    uint32_t headers_crc;  /* CRC of the headers of all the segment's batches, concatenated */
+    uint32_t aborted_n;    /* entries in the segment's .txnindex file */
+    uint32_t aborted_crc;  /* CRC of the .txnindex file */
+    bool compacted;        /* some offsets in the segment have no record, as after compaction */
+    /* The length and the CRC of the segment's last batch, or 0 if they aren't known. They are saved on disk
+     * only for the active segment. */
+    uint32_t last_len, last_crc;
 };
 
-/* True if an offset from `end` up to the end of the batch has no record. */
+/* True if the batch leaves offsets without a record: either the batch doesn't begin at `end`, the offset
+ * after the previous batch, or compaction has removed some of its records. */
 bool batch_shows_gap(const struct batch_view *header, int64_t end);
-/* The batch's CRC, continued over its offset and leader epoch. So the digest stands for all bytes of the batch. */
+/* Returns a checksum of the whole batch: the batch's own CRC, continued over its base offset and leader
+ * epoch, which that CRC doesn't cover. */
 uint32_t batch_digest(const struct batch_view *header);
 struct manifest_row manifest_row_empty(int64_t base);
-void manifest_row_add(struct manifest_row *row, const struct batch_view *header); /* header->p isn't used */
-/* True if both describe the same batches. .txnindex isn't compared: it depends on where the log began when a marker was appended. */
+/* Extends the segment's description `row` by one more batch. Only the header's fields are used, and header->p
+ * may be NULL. */
+void manifest_row_add(struct manifest_row *row, const struct batch_view *header);
+/* True if the two segment descriptions stand for the same batches. The .txnindex fields aren't compared,
+ * because that file depends on where the log began when a transaction marker was appended. */
 bool manifest_rows_match(const struct manifest_row *a, const struct manifest_row *b);
-/* Continues `crc` as a row does, over the batches that begin before `end`. It leaves out empty ones, which differ between replicas. */
+/* Continues `crc` over the headers of the batches that begin before the offset `end`, in the same way as
+ * manifest_row.headers_crc. Batches without records are left out, because they differ between replicas. */
 uint32_t batches_headers_crc(uint32_t crc, struct slice batches, int64_t end);
 
 struct manifest_segment {
     struct manifest_row row;
     bool unscanned;
-    uint32_t snapshot_crc; /* of the producers' snapshot at its base; 0: none is known */
+    uint32_t snapshot_crc; /* CRC of the producer snapshot at the segment's base offset; 0 if none is known */
 };
 
-/* The end of a log as of its last LOG_SYNC_ALL. It extends one manifest. A zeroed tip says that there is none. */
+/* Describes the end of a log as of its last LOG_SYNC_ALL. A tip is saved in the log directory's checkpoint,
+ * and supplements one manifest file, which describes the earlier segments. A zeroed tip means that the log
+ * has no manifest. */
 struct manifest_tip {
-    int64_t generation; /* of that manifest; from 1 on */
+    int64_t generation; /* the number of the manifest file that this tip supplements; 1 or more */
     uint32_t manifest_crc;
-    uint32_t log_id; /* random; tells the copies of a partition apart, whose generations can't be compared */
+    /* A random number that tells different copies of a partition apart, because their generation numbers
+     * can't be compared. */
+    uint32_t log_id;
     struct manifest_segment active;
-    struct offset_range recovered_tail; /* rule 8 */
-    int64_t snapshot;                   /* the offset of the producers' newest snapshot */
+    /* The offsets that recovery has found beyond the manifest, and whose leader epochs aren't confirmed yet
+     * (rule 8 above). */
+    struct offset_range recovered_tail;
+    int64_t snapshot; /* the offset of the producers' newest snapshot */
     uint32_t snapshot_crc;
     bool has_producers;
 };
 
-/* ---- the manifest of a log; on the log's loop. Those that change nothing also work on a lent log ---- */
+/* ---- the manifest of a log. Call these on the log's loop. The read-only functions also work while another
+ * thread has the log ---- */
 
-/* Why a log is unverified, from the least to the most serious reason. ReadReplica sends these numbers. */
+/* Why a log is unverified, which means that no manifest shows it to be complete. The reasons go from the
+ * least to the most serious. weir's ReadReplica response sends these numbers, so they must not change. */
 enum log_doubt {
-    DOUBT_NONE,         /* it is verified */
-    DOUBT_FROM_KAFKA,   /* Kafka has written it last, and weir has yet to scan it */
-    DOUBT_MISSED_PURGE, /* it has all live records, but perhaps deleted ones too (clean/purges.h) */
-    DOUBT_NO_MANIFEST   /* its manifest was lost or wrong, so anything may be missing */
+    DOUBT_NONE,       /* the log is verified */
+    DOUBT_FROM_KAFKA, /* Kafka has written the log last, and weir has yet to scan it */
+    /* The log has all live records, but may have missed a tombstone, and so may have deleted records too
+     * (clean/purges.h). */
+    DOUBT_MISSED_PURGE,
+    DOUBT_NO_MANIFEST /* the log's manifest was lost or wrong, so any record may be missing */
 };
 
 const struct manifest_tip *log_manifest_tip(const struct log *log);
 bool log_has_gap_between_segments(const struct log *log);
-/* True if it has a gap, or a scanned batch that lacks records. */
+/* True if some offsets of the log have no record, as after compaction: there is a gap between or within
+ * segments, or a batch lacks records. Batches in segments that haven't been scanned yet don't count. */
 bool log_shows_compaction(const struct log *log);
-/* The offset must lie within the log. */
+/* Returns the manifest's description of the segment that contains `offset`. The offset must lie within the
+ * log. */
 const struct manifest_row *log_segment_row(const struct log *log, int64_t offset);
-/* True if a row has batches_headers_crc() for exactly these offsets, so that nothing has to be read. */
+/* If `offsets` are exactly one segment, and the manifest already has their batches_headers_crc(), sets *crc
+ * and returns true. The caller then needn't read the batches. Returns false for a compacted or unscanned
+ * segment, and for a damaged log. */
 bool log_knows_headers_crc(const struct log *log, struct offset_range offsets, uint32_t *crc);
-/* No batch up to `offset` has a later timestamp. INT64_MAX: the rows don't tell. */
+/* Returns an upper bound for the timestamps of all batches up to `offset`. Returns INT64_MAX if the manifest
+ * lacks the timestamps of one of those segments. */
 int64_t log_newest_timestamp(const struct log *log, int64_t offset);
 enum log_doubt log_doubt(const struct log *log);
 bool log_is_verified(const struct log *log);
 void log_raise_doubt(struct log *log, enum log_doubt doubt);
-void log_note_written_by_kafka(struct log *log); /* that explains why it has no manifest */
-/* True if compaction has changed the log, or it has copied a gap or a compacted batch. It stays true. */
+/* Tells a log without a manifest that Kafka has removed the manifest: DOUBT_NO_MANIFEST becomes the milder
+ * DOUBT_FROM_KAFKA. */
+void log_note_written_by_kafka(struct log *log);
+/* True if compaction has ever changed the log, or if the log has copied a gap or a compacted batch from
+ * another replica. Once true, it stays true. */
 bool log_was_compacted(const struct log *log);
-/* The next checkpoint saves these two. No segment may be `unscanned` for the first. */
+/* log_set_verified() and log_set_compacted() set a flag of the manifest, which the next checkpoint saves.
+ * log_set_verified() requires that all segments have been scanned. */
 void log_set_verified(struct log *log);
 void log_set_compacted(struct log *log);
-void log_permit_compaction(struct log *log); /* of an unverified log, until it is closed */
-/* Gives a copy that has caught up what batches don't tell: the start, that the log was compacted, and the leader epochs of removed batches.
- * E_CORRUPT_MESSAGE: one of the two is damaged or unverified, so the copy must not replace the original. */
+/* Allows compaction of this log although it is unverified. The permission lasts until the log is closed. */
+void log_permit_compaction(struct log *log);
+/* Completes a copy of a log that has caught up with the original. The copy gets what the batches themselves
+ * don't tell: the log start offset, whether the log was compacted, and the leader epochs of batches that
+ * compaction has removed. Returns E_CORRUPT_MESSAGE if either log is damaged or unverified. The copy must
+ * then not replace the original. */
 enum err log_inherit_claim(struct log *copy, const struct log *original);
 
-/* ---- rule 8 ---- */
+/* ---- the recovered tail (rule 8) ---- */
 
-struct offset_range log_recovered_tail(const struct log *log); /* empty as a rule */
-void log_confirm_tail(struct log *log, int64_t below);         /* a lent log ignores it */
-/* Returns where the log's epochs pass `newest_epoch`, if a bad disk explains that: no checksum covers them, and they are all in the last
- * segment. Otherwise the metadata may be what is wrong, and it returns the log's end. */
+/* Returns the offsets that recovery has found beyond the manifest, and whose leader epochs aren't confirmed
+ * yet. Usually empty. */
+struct offset_range log_recovered_tail(const struct log *log);
+/* Takes the offsets before `below` out of log_recovered_tail(), because their leader epochs are confirmed.
+ * The call is ignored while another thread has the log (lend.h). */
+void log_confirm_tail(struct log *log, int64_t below);
+/* For a log that has leader epochs above `newest_epoch`, the newest epoch that the cluster's metadata knows.
+ * Returns the offset at which those epochs begin, if a bad disk can explain them: no checksum covers them,
+ * and they are all in the last segment. Otherwise the metadata may be what is wrong, and the function returns
+ * the log's end. */
 int64_t log_made_up_from(const struct log *log, int32_t newest_epoch);

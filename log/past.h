@@ -1,42 +1,57 @@
-/* A log of a tiered partition offloads its oldest records: they leave the disk, but not the partition. What the log must still know of them
- * is its past: their leader epochs, and the producers' state at its start. So it needs no bucket to open, to lead or to follow.
+/* Lets the log of a tiered partition (KIP-405) open, lead and follow without access to the bucket.
+ *
+ * A tiered log "offloads" its oldest records: they leave the local disk, but stay in the bucket and still
+ * belong to the partition. The log must still know two things about the offloaded records, which together are
+ * called the log's "past": their leader epochs, and the producer state at the log's local start offset.
  *
  *     deleted │ offloaded                    │ on this disk
  *             ▲ the first of log_epochs()    ▲ log_start(), and a snapshot of the producers
  *
- * Retention offloads (retention.h). log_start_set() deletes, and ends the past when it reaches the log's start.
+ * Retention offloads records (retention.h). log_start_set() deletes records, and when its offset reaches the
+ * local start offset, the log has no past any more.
  *
- * Loop:   functions that return an error wait for the disk.
- * Always: 1. The manifest has the state, the epochs and the snapshot's CRC. So after any crash a past is right, or known to be missing.
+ * Loop:   the functions that return an `enum err` wait for the disk.
+ * Always: 1. The manifest stores the past_state, the epochs and the snapshot's CRC. So after any crash, the
+ *            past is either right or known to be missing.
  *         2. Only log_adopt_past() brings a missing past back. */
 #pragma once
 #include "log/log.h"
 
 enum past_state {
-    PAST_NONE, /* the records before the start were deleted */
+    PAST_NONE, /* no records are offloaded: those before log_start() were deleted */
     PAST_KEPT,
-    PAST_MISSING /* they were offloaded, but their epochs or producers aren't known */
+    /* Records before log_start() were offloaded to the bucket, but the log doesn't know their leader epochs
+     * or their producer state. */
+    PAST_MISSING
 };
 enum past_state log_past_state(const struct log *log);
-void log_note_past_missing(struct log *log); /* it must not be lent */
+/* Sets the state to PAST_MISSING. No other thread may have the log (lend.h). */
+void log_note_past_missing(struct log *log);
 
+/* What a tiered log must know about its records before the offset `end`, which only the bucket has. */
 struct log_past {
     int64_t end;
-    struct epochs epochs;   /* of the records before it */
-    struct bytes producers; /* their snapshot at `end`; empty: there are none */
+    struct epochs epochs;   /* the leader epochs of the records before `end` */
+    struct bytes producers; /* the producer snapshot at `end`; empty if there are no producers */
 };
 void log_past_init(struct log_past *past, struct heap *heap, int64_t end);
 void log_past_drop(struct log_past *past);
 
-/* Like log_restart_at(), but the records before `offset` count as offloaded. The past is missing then. */
+/* Like log_restart_at(), but the records before `offset` count as offloaded to the bucket instead of deleted.
+ * The log doesn't know their leader epochs and producers, so its state becomes PAST_MISSING. */
 enum err log_restart_offloaded(struct log *log, int64_t offset, int64_t now_ms);
-/* Offloads all before past->end, also damaged records, and rebuilds the producers from there on.
- * E_OFFSET_OUT_OF_RANGE  that offset is outside the log
- * E_MALFORMED            the snapshot is invalid; nothing has changed */
+/* Raises the log's local start offset to past->end, and takes the earlier leader epochs and the producer
+ * snapshot from `past`. All records before past->end count as offloaded to the bucket, even damaged ones. The
+ * producer state is rebuilt from that offset on. Errors:
+ *   E_OFFSET_OUT_OF_RANGE  past->end is outside the log
+ *   E_MALFORMED            the snapshot is invalid, and nothing has changed */
 enum err log_adopt_past(struct log *log, const struct log_past *past);
 
-/* Takes a log's past to a copy on another thread. NULL: it has none. */
+/* Captures what `original` knows about its offloaded records, so that another thread can give that to a copy
+ * of the log with past_transfer_apply(). Returns NULL if `original` has no offloaded records. */
 struct past_transfer *past_transfer_new(const struct log *original);
-/* Restarts the copy at the original's start. If the original's snapshot can't be read any more, the copy's past is missing. */
+/* Empties `copy`, restarts it at the original log's start offset, and gives it the leader epochs and producer
+ * state of the offloaded records. If the original's producer snapshot can't be read any more, the copy's
+ * state is PAST_MISSING. */
 enum err past_transfer_apply(struct past_transfer *t, struct log *copy, int64_t now_ms);
-void past_transfer_drop(struct past_transfer *t); /* may be NULL */
+void past_transfer_drop(struct past_transfer *t); /* `t` may be NULL */

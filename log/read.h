@@ -1,4 +1,6 @@
-/* Finds the batches of a log, as ranges of its files. log.h has the rules for loops and errors. */
+/* Finds the batches of a partition's log by offset (for Fetch) or by timestamp (for ListOffsets). A read
+ * copies nothing: it returns a byte range of a segment file. The head of log.h has the rules for threads and
+ * errors. */
 #pragma once
 #include "log/log.h"
 
@@ -6,61 +8,84 @@
 struct aborted_list {
     struct heap *heap;
     VECTOR(struct aborted);
-    uint32_t rows_read; /* .txnindex rows read by the search */
+    uint32_t rows_read; /* how many entries of .txnindex files the search has read */
 };
 struct log_limits {
-    int64_t up_to;    /* only batches that end before this offset: the high watermark or last stable offset */
-    size_t max_bytes; /* may end the range inside a batch */
+    /* Return only batches that end before this offset, such as the high watermark or the last stable
+     * offset. */
+    int64_t up_to;
+    size_t max_bytes; /* the most bytes to return; the range may end inside a batch */
     bool min_one;     /* return the whole first batch even if it exceeds max_bytes */
-    /* For a reader that copies or replays the batches, and checks their CRCs: the log checks what those don't cover, the offset and the
-     * epoch in each header. E_CORRUPT_MESSAGE then also means that damage elsewhere in the segment makes that impossible (scan.h). */
+    /* Makes the log validate the offset and the leader epoch in each batch header, which the batch's CRC
+     * doesn't cover. It is for a reader that copies or replays the batches, and checks their CRCs itself.
+     * E_CORRUPT_MESSAGE can then also mean that damage elsewhere in the segment prevents the validation
+     * (damage/scan.h). */
     bool checks_header;
-    /* The batches that the manifest on disk covers are checked even without checks_header. A follower also gets the good batches of a
-     * damaged segment, which may be the last copy: see log_range.is_unchecked. */
+    /* The read is for a follower. The headers of the batches that the manifest on disk describes are then
+     * validated even without `checks_header`. A follower also gets the intact batches of a damaged segment,
+     * because they may be the last copy (see log_range.is_unchecked). */
     bool is_for_follower;
-    /* With checks_header: nothing is read from a damaged segment. If only deleted records are damaged, the rest is noted for repair. */
+    /* Only with `checks_header`: refuse to read from a segment that has any damage. If only records before
+     * the log start offset are damaged, the rest of the segment is marked as damaged too, so that it gets
+     * repaired. */
     bool needs_whole_segment;
-    /* If not NULL, receives the aborted transactions that have records in the range, and perhaps some that begin soon after it. The caller
-     * frees aborted->v. Such a read treats a transactional batch as damaged if there is damage after it, which may hide its marker. */
+    /* For a read_committed consumer; otherwise NULL. Receives the aborted transactions that have records in
+     * the returned range, and perhaps some that begin soon after the range. The caller frees aborted->v. Such
+     * a read treats a transactional batch as damaged if the log has damage after that batch, because the
+     * damage may hide the transaction's marker. */
     struct aborted_list *aborted;
 };
 struct log_range {
-    struct file *file;           /* the caller must unref it; NULL if len is 0 */
-    struct range_origin *origin; /* the log's owner may note here who loads the bytes */
+    struct file *file; /* the caller must unref it; NULL if len is 0 */
+    /* For the caller of log_read(), which may note here how the bytes are loaded from the disk or the
+     * bucket. */
+    struct range_origin *origin;
     int64_t at;
     size_t len;
     int64_t base_offset; /* of the first batch */
-    int64_t first_end;   /* the offset after that batch */
+    int64_t first_end;   /* the offset after the first batch */
     size_t first_len;    /* full size of the first batch, which may exceed `len` */
-    bool warm;           /* it was appended a moment ago, so it is in the page cache */
-    bool is_unchecked; /* despite checks_header: its segment is damaged or unscanned, so no row confirms it */
+    bool warm;           /* the range was appended a moment ago, so it is in the page cache */
+    /* The headers weren't compared with the manifest, although `checks_header` asked for that, because the
+     * segment is damaged or hasn't been scanned yet. */
+    bool is_unchecked;
 };
-/* Returns the file range from the batch with `offset`, or the next batch, up to the segment's end or a known damaged part.
- * E_OFFSET_OUT_OF_RANGE: outside start … end. At the end or past up_to: E_OK and an empty range.
- * E_CORRUPT_MESSAGE: that batch is damaged; the log line says where readers can continue. Only headers are checked here; checksums are
- * for the reader to check.
- * E_COLD: the search would wait for the disk. *out is the range that it needs: have the pool file_warm() it, drop it, and call again.
- * E_PENDING: call again after log_reindex(), or when the log is no longer lent. Only a serving loop gets these two. */
+/* Sets *out to a range of a segment file. The range begins with the batch that contains `offset`, or else
+ * with the next batch. It ends at `limits`, at the segment's end, or before a known damaged part. At the
+ * log's end, or past limits->up_to, the result is E_OK with an empty range. Only batch headers are checked
+ * here; the reader checks the CRCs. Errors:
+ * - E_OFFSET_OUT_OF_RANGE: `offset` is outside the log.
+ * - E_CORRUPT_MESSAGE: the batch at `offset` is damaged. The server's log says where readers can continue.
+ * - E_COLD: the search would wait for the disk, and *out is the range that it needs. Have the thread pool
+ *   file_warm() that range, drop the range, and call again.
+ * - E_PENDING: call again after log_reindex() has run, or when another thread has returned the log
+ *   (lend.h).
+ * Only a serving loop gets E_COLD and E_PENDING. */
 enum err log_read(struct log *log, int64_t offset, const struct log_limits *limits, struct log_range *out);
 void log_range_drop(struct log_range *r);
-/* Notes that the first batch of `range` has a wrong CRC, and logs it. The range may have been dropped. */
+/* Marks the first batch of `range` as damaged, because the reader has found its CRC wrong, and writes a
+ * message to the server's log. `range` may already have been passed to log_range_drop(). */
 void log_note_bad_batch(struct log *log, const struct log_range *range);
-/* Looks for damage in about `max_bytes` of batches from `offset` on, as far as they are in the page cache. Returns the bytes that it read. */
+/* Looks for damage in about `max_bytes` of batches from `offset` on, as far as those batches are in the page
+ * cache. Returns the number of bytes that it has read. */
 int64_t log_check_batches(struct log *log, int64_t offset, int64_t max_bytes);
-/* Does the long work that reads have left to it (`needs_reindex`), such as rebuilding a wrong index. It waits for the disk. */
+/* Does the slow work that reads on a serving loop have postponed, such as rebuilding a wrong index. Those
+ * reads ask for this call through log_env_config.needs_reindex. It waits for the disk. */
 enum err log_reindex(struct log *log);
 
-/* `at` is the batch's position in the file, and head->p is NULL. Returns false to stop. It must not use any log. */
+/* The callback of log_read_headers(), for one batch. `at` is the batch's position in the file. Only the
+ * header's fields are set, and head->p is NULL. The callback returns false to stop the iteration. It must not
+ * use any log. */
 typedef bool (*log_header_fn)(void *arg, const struct batch_view *head, int64_t at);
-/* Calls `each` for the batches that lie wholly in a range that log_read() has just returned.
- * It checks the CRC of those that have at most COLD_SCAN_MAX bytes.
- * Errors: as for log_read(), with the range of E_COLD in *cold. */
+/* Calls `each` with the header of every batch that lies wholly in `range`, which log_read() must just have
+ * returned. Checks the CRC of each batch that has at most COLD_SCAN_MAX bytes. The errors are those of
+ * log_read(). After E_COLD, *cold is the range to bring into the page cache. */
 enum err log_read_headers(struct log *log, const struct log_range *range, log_header_fn each, void *arg,
                           struct log_range *cold);
 
 /* ---- by timestamp ---- */
 struct log_at {
-    int64_t offset; /* -1: none */
+    int64_t offset; /* -1 if no record was found */
     int64_t timestamp;
     int32_t leader_epoch;
 };
@@ -69,20 +94,28 @@ struct log_search {
     int64_t timestamp;
     bool largest; /* find the largest timestamp, and ignore `timestamp` */
     int64_t up_to;
-    struct loop *short_on; /* each call has a time limit on this loop (codec.h); NULL: no limit */
+    /* If not NULL, each call of log_search() stops after a short time, so as not to stall this loop
+     * (codec.h). */
+    struct loop *short_on;
     struct log_at found;
-    struct log_range batch; /* a batch too slow to search within the limit; file is NULL: none */
-    struct log_range cold;  /* after E_COLD: as for log_read() */
+    /* A batch that takes too long to search within the time limit: pass the search to log_search_batch().
+     * batch.file is NULL if there is no such batch. */
+    struct log_range batch;
+    struct log_range cold; /* after E_COLD: the range to bring into the page cache */
 
     enum { SEARCH_NEW, SEARCH_LARGEST, SEARCH_RECORD } phase;
     int64_t start;        /* the log's start offset */
     int64_t from;         /* the batches below this offset have been searched */
     int64_t largest_from; /* the largest timestamp so far is at or after this offset */
-    uint32_t truncations; /* the log's, at the last step */
+    uint32_t truncations; /* log_truncations() at the last step; a change restarts the search */
     bool damaged;         /* a batch with a matching timestamp was damaged */
-    bool batch_failed;    /* log_search_batch() found that out; the next step notes it */
+    /* log_search_batch() has found `batch` damaged. The next log_search() tells the log. */
+    bool batch_failed;
 };
-/* E_PENDING, E_COLD: call it again; the log may change in between. If there is a `batch`, call log_search_batch() first, or drop that range. */
+/* Runs one step of the search. After E_OK, s->found has the result. After E_PENDING or E_COLD, call it again;
+ * the log may change in between. If s->batch has a file, first call log_search_batch(), or drop that
+ * range. */
 enum err log_search(struct log *log, struct log_search *s);
-/* Reads s->batch, searches it and drops it. On any thread that may wait: it doesn't touch the log. */
+/* Reads the batch in s->batch, searches its records for the timestamp, and drops the range. It doesn't touch
+ * the log, so it can run on any thread that may block. */
 enum err log_search_batch(struct log_search *s, struct heap *heap, struct codec_cache *codecs);

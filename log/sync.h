@@ -1,31 +1,43 @@
-/* Makes the records of logs durable, and says when that is due. log.h has the rules for loops and errors. */
+/* Syncs partition logs to the disk (Kafka's flush), and tells when a sync is due. The head of log.h has the
+ * rules for threads and errors. */
 #pragma once
 #include "log/log.h"
 
 enum log_sync_how {
-    LOG_SYNC_DATA, /* only the records */
-    LOG_SYNC_ALL /* also the indexes, leader epochs and manifest; advances the recovery point to the log's end */
+    LOG_SYNC_DATA, /* sync only the records */
+    /* Sync the records, the indexes, the leader epochs and the manifest, and advance the recovery point to
+     * the log's end. */
+    LOG_SYNC_ALL
 };
-/* Syncs many logs together. If a sync fails, its directory goes offline, and the logs in other directories are still synced. Returns the
- * first error. E_FULL: there was no space or no descriptor; try again. */
+/* Syncs `n` logs together. If a sync fails, that log's log directory goes offline, and the logs in other
+ * directories are still synced. Returns the first error. E_FULL means that disk space or file descriptors ran
+ * out; try again later. */
 enum err log_sync(struct log *const *v, int n, enum log_sync_how how);
 
-/* The same in steps, for a loop that must not wait. The sync covers what each log had when it was added. Until its end the logs may be
- * appended to, read, and synced again, and they may lose segments. They must not be freed, renamed or lent. */
+/* log_sync() in steps, for a loop that must not wait for the disk: log_sync_begin() and log_sync_add() on the
+ * loop, log_sync_run() on another thread, and log_sync_end() on the loop again. The sync covers what each log
+ * had when it was added. Until log_sync_end(), the logs may be appended to, read, and synced again, and they
+ * may lose segments. They must not be freed, renamed, or handed to another thread (lend.h). */
 struct log_sync;
 struct log_sync *log_sync_begin(struct io *io, enum log_sync_how how);
-void log_sync_add(struct log_sync *sync, struct log *log); /* all logs of a sync lie in one directory */
-/* These two wait for the disk, on any thread that may block; they touch no log. The first is optional: it writes the records a piece at a time, so that
- * appends to them hardly wait during the second. */
+/* All logs of one sync must be in the same log directory. */
+void log_sync_add(struct log_sync *sync, struct log *log);
+/* log_sync_write_back() and log_sync_run() wait for the disk. They touch no log, so they can run on any
+ * thread that may block. log_sync_write_back() is optional: it writes the records to the disk in small
+ * pieces, so that appends to the same files hardly have to wait during log_sync_run(). */
 void log_sync_write_back(struct log_sync *sync);
 void log_sync_run(struct log_sync *sync);
-enum err log_sync_end(struct log_sync *sync); /* advances the logs' offsets, and frees `sync` */
+/* Advances each log's synced offset and, with LOG_SYNC_ALL, its recovery point. Frees `sync`. */
+enum err log_sync_end(struct log_sync *sync);
 
 bool log_needs_sync(const struct log *log, enum log_sync_how how);
-bool log_has_much_to_sync(const struct log *log); /* a sync may take long */
-/* True if log.durable, flush.messages or the manifest requires a sync before the last records are acknowledged. */
+bool log_has_much_to_sync(const struct log *log); /* true if a sync of this log may take long */
+/* True if the log must be synced before its last records are acknowledged. The reason is log.durable,
+ * flush.messages, or an append that needs a new manifest (manifest.h, rule 7). */
 bool log_flush_due(const struct log *log);
-/* Counts the files that wait for a sync. With log.durable they stay open, even beyond files_max. */
+/* Returns how many of the log's files wait for a sync. With log.durable, such files stay open even if that
+ * exceeds log_env_config.files_max. */
 int log_files_awaiting_sync(const struct log *log);
-/* The wall time at which flush.ms, or the first roll of a new log, requires a sync; INT64_MAX: never. */
+/* Returns the wall-clock time at which the log must be synced, or INT64_MAX if no sync is due. The reason is
+ * flush.ms, or that a new log will soon roll its first segment, which needs a sync first. */
 int64_t log_sync_due(const struct log *log);

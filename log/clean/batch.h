@@ -35,22 +35,25 @@ struct clean_rules {
     struct clean_map *map;
     const struct producers *producers;
     const struct epochs *epochs;
-    int64_t map_end; /* the map covers the dirty offsets below this one */
-    int64_t upto;    /* where the new segment ends */
+    int64_t map_end; /* the map has the keys of the not yet compacted records below this offset */
+    int64_t upto;    /* the offset at which the new segment ends */
     int64_t now_ms;
     int64_t delete_retention_ms;
     size_t record_max;     /* a record that is larger when uncompressed gives E_NOMEM */
-    bool no_empty_batches; /* see clean_leave_no_empty_batches() */
-    bool no_purges;        /* no delete horizon counts as passed */
+    bool no_empty_batches; /* see clean_leave_no_empty_batches() in clean.h */
+    bool no_purges;        /* keep all tombstones and markers, even after their delete horizon */
 };
 
-/* True if clean_batch() would purge a tombstone or a marker from this batch, unless `no_purges` forbids that. */
+/* True if the batch has a tombstone or a transaction marker whose delete horizon has passed, so that
+ * clean_batch() would remove ("purge") it. This function ignores rules->no_purges. `obsolete` is as for
+ * clean_batch(). */
 bool clean_is_purge_due(const struct clean_rules *rules, const struct batch_view *v, bool obsolete);
-/* Appends the compacted batch to `out`, and sets *records to the number kept. `obsolete` is from clean_txns_visit(): the batch is aborted
- * data, or a marker that is no longer needed. */
+/* Appends the compacted form of the batch `v` to `out`, and sets *records to the number of records kept.
+ * `obsolete` is the result of clean_txns_visit(): the batch has aborted records, or is a marker that is no
+ * longer needed. */
 enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v, bool obsolete,
                      struct bytes *out, int32_t *records);
-/* Adds the batch's keys from offset `from` on to the map. Sets *end to the offset after the batch, or to that of the first key that didn't
- * fit. */
+/* Adds the keys of the batch's records from the offset `from` on to compaction's offset map. Sets *end to the
+ * offset after the batch or, if the map fills up, to the offset of the first record whose key didn't fit. */
 enum err clean_batch_map(struct clean_map *m, struct heap *h, struct codec_cache *codecs,
                          const struct batch_view *v, int64_t from, size_t record_max, int64_t *end);

@@ -1,15 +1,18 @@
-/* Knows which records are outdated by a later one with the same key, in memory of a limited size. The first pass of compaction fills the
- * map, the second asks it.
+/* The offset map of log compaction. It knows which records are outdated by a later record with the same key,
+ * within a limited amount of memory. The first pass of compaction fills the map, and the second pass queries
+ * it. The "dirty" offsets are those that aren't compacted yet.
  *
- * A hash table has the last offset of each key. It stores a hash of 128 bits in place of the key, so a slot takes 24 bytes whatever the
- * key's length. If two keys had the same hash, compaction would delete the record of the older one. So nobody must be able to make such
- * keys: the hash is SipHash-2-4-128 with a random key for each cleaning. (Kafka uses MD5, for which anyone can make them.)
+ * A hash table has the last offset of each key. It stores a hash of 128 bits in place of the key, so a slot
+ * takes 24 bytes whatever the key's length. If two keys had the same hash, compaction would wrongly delete
+ * the older key's record. So nobody must be able to construct such keys: the hash is SipHash-2-4-128, with a
+ * new random key for each compaction. (Kafka uses MD5, for which anyone can construct collisions.)
  *
- * A bitmap has the offsets that a later one has replaced in the table. So the second pass needs no key of a dirty record, and doesn't
- * unpack a batch that is outdated as a whole. The bitmap covers as many of the dirty offsets as its share of the memory allows.
+ * In addition, a bitmap marks each offset that a later offset has replaced in the table. So the second pass
+ * needn't look up the key of a dirty record, and doesn't decompress a batch whose records are all outdated.
+ * The bitmap covers as many of the dirty offsets as its share of the memory allows.
  *
- * Loop:   any, but a map is used by one loop at a time.
- * Memory: at most `bytes`. The table grows with the keys. */
+ * Loop:   any, but one at a time.
+ * Memory: at most the `bytes` given to clean_map_open(). The table grows with the number of keys. */
 #pragma once
 #include "base/mem.h"
 
@@ -17,7 +20,8 @@ enum { CLEAN_MAP_QUEUE = 64 };
 
 struct clean_slot {
     uint64_t hash[2];
-    /* The key's last offset + 1; 0: the slot is free. While the table grows, it is negative until the key has moved. */
+    /* The key's last offset + 1, or 0 if the slot is free. While the table grows, the value is negative until
+     * the key has moved to its new slot. */
     int64_t next;
 };
 
@@ -28,8 +32,9 @@ struct clean_map {
     uint64_t n_slots;
     uint64_t n_slots_max;
     uint64_t n;
-    uint64_t n_max; /* the map is full at 90% of n_slots_max */
-    /* The latest puts. They are stored together, so that the processor waits for all their slots at once. */
+    uint64_t n_max; /* the most keys that the map takes: 90% of n_slots_max */
+    /* The latest keys from clean_map_put(), which aren't in the table yet. They are inserted together, so
+     * that the CPU's cache misses for their slots overlap. */
     struct clean_slot queue[CLEAN_MAP_QUEUE];
     uint32_t queued;
     uint8_t *bitmap;
@@ -37,15 +42,20 @@ struct clean_map {
     int64_t bitmap_upto; /* exclusive */
 };
 
-/* Opens a map for the dirty offsets [from, upto). It takes at least one key. `key` is the random key of the hash. */
+/* Initializes a map of at most `bytes` for the offsets [from, upto). However small `bytes` is, the map has
+ * room for at least one record key. `key` is the random key of the hash function. */
 void clean_map_open(struct clean_map *m, struct heap *h, int64_t from, int64_t upto, uint64_t bytes,
                     const uint64_t key[2]);
 void clean_map_drop(struct clean_map *m);
-/* Stores the offset unless the key has a higher one. Returns false if the key is new and the map is full. */
+/* Stores `offset` as the key's last offset, unless the map has a higher one. Returns false if the key is new
+ * and the map is full. */
 bool clean_map_put(struct clean_map *m, struct slice key, int64_t offset);
-int64_t clean_map_get(struct clean_map *m, struct slice key); /* -1: not found */
+/* Returns the key's last offset, or -1 if the key isn't in the map. */
+int64_t clean_map_get(struct clean_map *m, struct slice key);
 
-/* How many offsets in [first, last] are outdated. -1: the bitmap doesn't cover them all. */
+/* Returns how many offsets in [first, last] have a record that a later record with the same key has outdated.
+ * Returns -1 if the map's bitmap doesn't cover that whole range. */
 int64_t clean_map_count_outdated(struct clean_map *m, int64_t first, int64_t last);
-/* The bitmap is right only if each record has a higher offset than the one before. Call this for a record that hasn't. */
+/* Stops using the bitmap of outdated offsets. The bitmap is right only if each record has a higher offset
+ * than the record before, so call this when a record breaks that order. */
 void clean_map_drop_bitmap(struct clean_map *m);

@@ -1,48 +1,70 @@
-/* Compaction purges a tombstone or a transaction marker at its delete horizon, after delete.retention.ms. A copy of the log that has the
- * earlier records, and passes that offset only afterwards, would keep the deleted key or the open transaction. Copies are the other
+/* Keeps compaction from removing a tombstone that another copy of the log still needs. Copies are the other
  * replicas, the backup, and the target of a move to another directory.
  *
- * Each log has a purge offset, log_purged_below(). From there on, the log lacks no tombstone or marker. Each purge raises the purge
- * offset, at least by one, so an unchanged purge offset shows that nothing was purged meanwhile. If Kafka has compacted the log, or a
- * repair has replaced it, the purge offset is higher than it need be.
+ * Compaction "purges" (removes) a tombstone or a transaction marker at its delete horizon, after
+ * delete.retention.ms. Suppose that a copy has a key's old value, and reaches the tombstone's offset only
+ * after the purge. That copy would keep the deleted key for ever. Likewise, a copy that misses a marker would
+ * keep an open transaction.
  *
- * 1. A purge waits until all copies have reached the purge offset that would result. The rest of the compaction goes on, and a later
- *    compaction does the purge. The wait ends log.cleaner.purge.max.wait.ms after the delete horizon. That is stored in the batch, so no
- *    restart prolongs the wait. The wait for a move has no limit, because the move would start over.
- * 2. A copy misses nothing if it has reached its source's purge offset, or if that offset is the same as when the copy was empty. For
- *    that comparison, an empty copy takes the source's purge offset as its own. A follower drops that offset when it sees another leader,
- *    who may have the same offset after other purges. It also drops the offset after its own restart.
- * 3. Otherwise a move starts over, and a follower that gets a gap below its leader's purge offset copies the log anew.
- * 4. No gap survives a crash without a manifest that has the purge offset and the missed purges (manifest.h, rule 7).
+ * Each log has a "purge offset", log_purged_below(). From that offset on, the log lacks no tombstone or
+ * marker. Each purge raises the purge offset by at least one, so an unchanged purge offset shows that nothing
+ * was purged meanwhile. If Kafka has compacted the log, or a repair has replaced it, the purge offset is
+ * higher than it need be.
  *
- * For example, a new replica begins while its leader's purge offset is 500. The replica gets neither the purged tombstones nor the values
- * that they have deleted. The leader keeps a tombstone at offset 700 until the replica has synced that offset.
+ * 1. A purge waits until all copies have reached the purge offset that would result. The rest of the
+ *    compaction goes on, and a later compaction does the purge. The wait ends log.cleaner.purge.max.wait.ms
+ *    after the delete horizon. The horizon is stored in the batch, so no restart prolongs the wait. The wait
+ *    for a move has no limit, because the move would have to start over.
+ * 2. A copy misses nothing if it has reached its source's purge offset, or if the source's purge offset
+ *    hasn't changed since the copy was empty. For that comparison, an empty copy takes the source's purge
+ *    offset as its own. A follower forgets that offset when it sees another leader, who may have the same
+ *    purge offset after different purges. A follower also forgets the offset when it restarts.
+ * 3. If rule 2 doesn't hold, a move starts over. A follower copies the whole log anew if it then fetches a
+ *    gap below its leader's purge offset.
+ * 4. A gap survives a crash only together with a manifest that has the purge offset and the missed purges
+ *    (manifest.h, rule 7).
  *
- * Loop: the log's. */
+ * For example, a new replica begins while its leader's purge offset is 500. The replica gets neither the
+ * purged tombstones nor the values that they have deleted. The leader keeps a tombstone at offset 700 until
+ * the replica has synced that offset.
+ *
+ * Loop: that of the log. */
 #pragma once
 #include "log/log.h"
 
-/* Rule 1. */
+/* Tells compaction which expired tombstones and markers it must keep, because some copy of the log doesn't
+ * have them yet (rule 1). */
 struct purge_wait {
     int64_t copied_below; /* all copies have the records before this offset */
-    int64_t max_ms;       /* after the delete horizon; 0: Kafka's rule */
+    /* The longest wait for the copies, counted from the delete horizon. With 0, compaction doesn't wait, as
+     * in Kafka. */
+    int64_t max_ms;
 };
 struct held_purge {
-    int64_t awaited_offset; /* which all copies must reach; 0: no purge is held */
+    /* The offset that all copies of the log must reach before compaction may remove a tombstone or marker
+     * that it has kept; 0 if it has kept none. */
+    int64_t awaited_offset;
     int64_t horizon_ms;
 };
 
 int64_t log_purged_below(const struct log *log);
-/* The log gets batches from a source with this purge offset. A purge offset beyond the log's end was the previous source's, and is dropped. */
+/* Tells a log that it gets its batches from a source that has removed tombstones or markers below the offset
+ * `below`. The log's own purge offset (log_purged_below()) rises to `below`. If the log's purge offset is
+ * beyond the log's end, that value came from the previous source, and is dropped. */
 void log_note_purges(struct log *log, int64_t below);
-/* Rule 2. */
+/* True if `copy` may lack a tombstone or marker that its source has removed (rule 2): the copy isn't empty,
+ * ends before the source's purge offset, and hasn't noted that same purge offset. */
 bool log_may_miss_purges(const struct log *copy, int64_t source_purged_below);
 
-/* Rule 3. The offset is 0 if it has missed none, and again once the log is verified. */
+/* Returns the offset below which the log may have missed tombstones or markers that its source had already
+ * removed (rule 3). Returns 0 if the log has missed none, and again once the log is verified. */
 int64_t log_missed_purges_below(const struct log *log);
 void log_note_missed_purges(struct log *log, int64_t below);
 
-/* Before each piece of a move: the copy notes the original's purges and repairs. */
+/* Tells `copy`, the target of a move to another directory, the original log's purge offset and number of
+ * repairs. Call it before each piece of the move. */
 void log_note_original(struct log *copy, const struct log *original);
-/* False if the copy has to start over. A repair may have changed what was copied. */
+/* Returns false if a move to another directory has to start over. For example, `copy` may have missed a
+ * tombstone that `original` has removed, or a repair of `original` may have changed batches that were already
+ * copied. */
 bool log_may_continue_copy(const struct log *copy, const struct log *original);

@@ -1,19 +1,23 @@
-/* Swaps a new segment into a log: one that compaction has made of several, or one that a repair has written. A crash at any moment leaves
- * all old segments or the new one, never a mixture. The steps and file names are Kafka's, so a Kafka broker can finish them too:
+/* Replaces segments of a log by a new segment, which compaction has made of several segments, or which a
+ * repair has written. A crash at any moment leaves either all old segments or the new segment, never a
+ * mixture. The steps and the file names are Kafka's, so a Kafka broker can finish an interrupted swap too:
  *
- *     1  <base>.{log,index,timeindex}.cleaned   written and synced          after a crash: removed
- *     2  … .swap                                renamed, directory synced   after a crash: finished, if the manifest has its row or there is none
- *     3  the old segments' files … .deleted     renamed, directory synced
- *     4  <base>.log …                           renamed, directory synced
+ * 1. The new files <base>.{log,index,timeindex}.cleaned are written and synced. After a crash, they are
+ *    removed.
+ * 2. The new files are renamed to *.swap, and the directory is synced. After a crash, the swap is finished if
+ *    the manifest describes the new segment, or if the log has no manifest.
+ * 3. The old segments' files are renamed to *.deleted, and the directory is synced.
+ * 4. The new files get their final names, such as <base>.log, and the directory is synced.
  *
- * After a crash, the next start finishes a .swap segment. It removes every old segment whose base offset lies
- * between the base and the last batch of the .swap segment. Old segments that begin later stay, and are
- * compacted again. The indexes of the new segment are rebuilt.
+ * Between steps 2 and 3, the log switches to the new segment in memory, and writes its manifest. Until step 4
+ * is done, the new segment's files may have either name, and segment_file() finds them.
  *
- * The log switches to the new segment between steps 2 and 3, and writes its manifest.
- * Until step 4 is done, its files have either name (segment_file()).
+ * To finish a swap after a crash, the next start removes every old segment whose base offset lies between the
+ * base offset and the last batch of the .swap segment. Old segments that begin later stay, and are compacted
+ * again. The indexes of the new segment are rebuilt.
  *
- * Loop: any that may block. `log` is a task's view (task.h). */
+ * Loop: any that may block. The argument `log` is a task's private copy of the log (its "view", see
+ *       task.h). */
 #pragma once
 #include "log/segment/segment.h"
 #include "log/task.h"
@@ -21,23 +25,33 @@
 struct manifest;
 
 struct log_swap {
-    struct offset_range bases; /* the segments that begin in it are replaced. The active one must not */
-    /* Segments of the view, from clean_swap_begin(), in order; at least one. The swap takes them, also if it fails. */
+    /* The segments whose base offsets are in this range are replaced. The active segment must not be among
+     * them. */
+    struct offset_range bases;
+    /* The new segments, in order; at least one. clean_swap_begin() has created them in the task's view. The
+     * swap takes ownership of them, even if it fails. */
     struct segment **fresh;
     uint32_t fresh_n;
-    /* Runs on the log's loop when the log has switched to them. What it changes, such as the log's start, epochs or damage, goes into the
-     * same manifest. May be NULL. */
+    /* Runs on the log's loop when the log has switched to the new segments. What this callback changes, such
+     * as the log's start offset, epochs or damage, is saved in the same manifest as the switch. May be
+     * NULL. */
     void (*switched)(struct log_task *task);
-    log_advance_fn then; /* after E_OK, the log and the view have the new segments */
-    enum err err;        /* for swap.c */
+    /* The task's next step after the swap. If it gets E_OK, both the log and the task's view have the new
+     * segments. */
+    log_advance_fn then;
+    enum err err; /* private to swap.c */
 };
-/* A step of a task, on the log's loop; returns E_PENDING. The view must have the old segments. `swap` is borrowed until swap->then. */
+/* Begins the swap as the task's next step, and returns E_PENDING. Call it on the log's loop. The task's view
+ * (task.h) must contain the old segments. `swap` must stay valid until swap->then is called. */
 enum err log_task_swap(struct log_task *task, struct log_swap *swap);
 
-/* Creates the empty segment for step 1, and deletes any files that an earlier attempt left under its names. */
+/* Creates an empty segment with the suffix .cleaned, for compaction or a repair to fill. It deletes any files
+ * that an earlier attempt has left under the same names. */
 enum err clean_swap_begin(struct log *log, int64_t base, struct segment **fresh);
-/* Deletes the files of a segment that isn't installed, and frees it. If a .swap file may remain, the log goes offline. */
+/* Deletes the files of a new segment that hasn't been swapped into its log, and frees the segment. If a .swap
+ * file may remain on the disk, the log goes offline. */
 void clean_swap_discard(struct segment *fresh);
-/* Call at startup, before listing the segments in `path`. Deletes .cleaned files and completes interrupted swaps. It is idempotent.
- * `m` is NULL if the log has no manifest. */
+/* Deletes the .cleaned files in the partition directory `path`, and completes interrupted swaps. Call it at
+ * startup, before listing the segments. It is idempotent. `m` is the log's manifest, or NULL if the log has
+ * none. */
 enum err clean_swap_recover(struct io *io, const char *path, const struct manifest *m);

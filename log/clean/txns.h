@@ -15,14 +15,15 @@
 #include "log/read.h"
 
 struct clean_txns {
-    struct aborted_list aborted; /* those with records in the segment being read */
+    struct aborted_list aborted; /* the aborted transactions with records in the segment that is being read */
     VECTOR(int64_t) open;        /* ids of the producers with a batch since their last marker */
 };
 
 void clean_txns_init(struct clean_txns *t, struct heap *h);
 void clean_txns_drop(struct clean_txns *t);
 void clean_txns_sort(struct clean_txns *t); /* call after filling t->aborted for the next segment */
-/* The producer's aborted transaction that has this offset before its marker; or NULL. */
+/* Returns the aborted transaction of this producer that has begun at or before `offset`, and whose marker
+ * follows `offset`. Returns NULL if there is none. */
 const struct aborted *clean_txns_find_aborted(const struct clean_txns *t, int64_t producer_id,
                                               int64_t offset);
 /* True for a batch of data whose transaction was aborted. */

@@ -1,26 +1,38 @@
-/* Compares the .txnindex of unscanned segments and the producers' state with the batches, as no manifest covers them yet. A transaction may
- * begin many segments before its marker, so one check goes from each stretch of a scan (scrub.h) to the next.
+/* Checks a log's transaction state against its batches, where no manifest has checksums for that state yet
+ * (an "unscanned" segment, see manifest.h). It compares the .txnindex files and the producer state with the
+ * batches that the scrub reads (scrub.h).
  *
- * Always: what the batches since `from` can't confirm is wrong, unless the log has no earlier ones.
+ * The scrub reads one "stretch", some megabytes of a segment, at a time. A transaction may begin many
+ * segments before its marker, so the same abort_check is passed on from each stretch to the next.
+ *
+ * Always: the check begins at the offset `from`. Whatever the batches since that offset can't confirm counts
+ *         as wrong, unless the log has no earlier batches.
  * Loop:   any, but one at a time.
- * Memory: a row for each transactional producer, and the markers and producers of a stretch. */
+ * Memory: an entry for each transactional producer, and the markers and producers of one stretch. */
 #pragma once
 #include "log/segment/segment.h"
 
 struct abort_check;
 
 struct abort_check *abort_check_new(const struct log *log, int64_t from);
-/* Begins a stretch within `offsets`. It keeps what the log has in memory about their producers, and about open transactions. */
+/* Begins the check of a stretch of batches within `offsets`. It copies, from the log's producer state in
+ * memory, the producers whose last batch is within `offsets`, and those with an open transaction. */
 void abort_check_note_producers(struct abort_check *c, const struct log *log, struct offset_range offsets);
-/* `is_compacted`: records and markers of aborted transactions may be gone. Kafka keeps their rows, and weir doesn't. */
+/* Adds the next batch that the scrub has read to the check. With `is_compacted`, the records and markers of
+ * aborted transactions may be gone. Kafka then keeps their .txnindex entries, and weir doesn't. */
 void abort_check_add(struct abort_check *c, const struct batch_view *v, bool is_compacted);
-/* The batches at these offsets were added. E_MALFORMED: a row is wrong or missing. */
+/* Compares the segment's .txnindex with the batches at `offsets`, which must all have been passed to
+ * abort_check_add(). Returns E_MALFORMED if an entry of .txnindex is wrong or missing. */
 enum err abort_check_end_stretch(struct abort_check *c, struct segment *s, struct offset_range offsets,
                                  bool is_compacted);
-/* False if the log remembers a producer's last batch at these offsets, and hasn't got it. It would take that batch for a retry. */
+/* Returns false if the producer state says that a producer's last batch is within `offsets`, but the scrub
+ * hasn't met that batch. If the producer sent the batch again, the log would wrongly drop it as a
+ * duplicate. */
 bool abort_check_has_seen_last_batches(const struct abort_check *c, struct offset_range offsets);
-/* Later rows are made from the open transactions, so these are compared too: those from memory if the view's segment is the last one, and
- * otherwise those of the snapshot at its end. E_MALFORMED: they differ. */
+/* At a segment's end, compares the open transactions that the batches show with the stored ones, because
+ * later .txnindex entries are computed from those. The stored ones come from memory if the segment in `view`
+ * is the log's last, and otherwise from the producer snapshot at the segment's end. Returns E_MALFORMED if
+ * they differ. */
 enum err abort_check_end_segment(struct abort_check *c, const struct log *view, bool is_compacted);
 bool abort_check_is_full(const struct abort_check *c);
-void abort_check_drop(struct abort_check *c); /* may be NULL */
+void abort_check_drop(struct abort_check *c); /* `c` may be NULL */

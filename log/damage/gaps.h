@@ -1,23 +1,36 @@
-/* Finds the offsets of a log that no batch has. In an unverified log, they may be lost records as well as the work of compaction.
- * Loop: the log's. */
+/* Finds the gaps of a log: offsets that no batch has. Gaps are normally the work of compaction. But in an
+ * unverified log, which no manifest shows to be complete (manifest.h), a gap may also be lost records.
+ * Loop: that of the log. */
 #pragma once
 #include "log/task.h"
 
-/* True if a read from `offset` may pass over a gap. */
+/* True if a read from `offset` may skip offsets that no batch has: `offset` lies between two segments, or its
+ * segment may be compacted. */
 bool log_may_have_gap_near(const struct log *log, int64_t offset);
-int64_t log_gaps_end(const struct log *log);              /* no read from there on passes over a gap */
-struct offset_range log_final_gap(const struct log *log); /* after its last batch; empty as a rule */
-bool log_lacks_all(const struct log *log, struct offset_range offsets); /* damaged, or between segments */
-bool log_starts_within_segment(const struct log *log);                  /* which no loss of files can cause */
-/* True if readers must not pass over the offset yet: it lies between the segments of an unverified log. If compaction can explain that, they
- * wait only while the log `awaits_copy`. So they do before a purge that it may have missed (clean/purges.h). */
+/* Returns an offset from which on the log has no gaps; 0 if it has none at all. */
+int64_t log_gaps_end(const struct log *log);
+/* Returns the offsets between the log's last batch and the log's end. Usually empty. */
+struct offset_range log_final_gap(const struct log *log);
+/* True if the log can serve none of these offsets: each is damaged, or lies in a gap between segments. */
+bool log_lacks_all(const struct log *log, struct offset_range offsets);
+/* True if the log start offset is above the first segment's base offset. A loss of files can't cause that, so
+ * the start was raised on purpose. */
+bool log_starts_within_segment(const struct log *log);
+/* True if readers must not skip `offset` yet, because the log may have lost records there. That is so if the
+ * offset lies in a gap between the segments of an unverified log (manifest.h). If compaction can explain the
+ * gap, it is so only with `awaits_copy`, which says that the log is waiting to be copied anew from another
+ * replica. With `awaits_copy`, it is also true for any offset below log_missed_purges_below()
+ * (clean/purges.h). */
 bool log_may_have_lost(const struct log *log, int64_t offset, bool awaits_copy);
-/* On a lent, unverified log: these offsets should have records, so they count as damaged. The start falls to the first of them. */
+/* Marks `offsets` as damaged, because they should have records that the log lacks. If they begin before the
+ * log's start offset, the start offset falls to offsets.first. The log must be unverified (manifest.h), and
+ * the caller must have borrowed it (lend.h). */
 void log_note_hole(struct log *log, struct offset_range offsets);
 
-/* A task (task.h) that finds the first gap of a scanned log from an offset on, also within a segment. */
+/* A background task (task.h) that finds the log's first gap from a given offset on, including a gap inside a
+ * segment. All segments must have been scanned. */
 struct gap_search {
     struct log_task task;
-    struct offset_range gap; /* empty: there is none */
+    struct offset_range gap; /* the result; empty if the log has no such gap */
 };
 void gap_search_init(struct gap_search *g, struct log *log, int64_t from);

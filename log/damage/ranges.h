@@ -1,18 +1,21 @@
-/* A set of offsets, as sorted ranges that neither overlap nor touch. Pure. A zeroed set is empty. */
+/* A set of offsets, stored as sorted ranges that neither overlap nor touch. These functions do no I/O. A
+ * zeroed set is empty. */
 #pragma once
 #include "base/containers/vector.h"
 
 struct offset_range {
     int64_t first;
-    int64_t end; /* the offset after its last */
+    int64_t end; /* the offset after the range's last offset */
 };
 
 static inline bool range_is_empty(struct offset_range r)
 {
     return r.first >= r.end;
 }
-struct offset_range range_intersection(struct offset_range a, struct offset_range b); /* zeroed if empty */
-struct offset_range range_span(struct offset_range a, struct offset_range b); /* the smallest that has both */
+/* Returns the offsets that are in both ranges, or a zeroed range if there are none. */
+struct offset_range range_intersection(struct offset_range a, struct offset_range b);
+/* Returns the smallest range that contains both ranges. */
+struct offset_range range_span(struct offset_range a, struct offset_range b);
 
 struct ranges {
     VECTOR(struct offset_range);
@@ -27,7 +30,7 @@ static inline bool ranges_contain(const struct ranges *set, int64_t offset)
 {
     return ranges_next(set, offset).first <= offset;
 }
-/* True also if `r` is empty. */
+/* True if the set contains all offsets of `r`, or if `r` is empty. */
 static inline bool ranges_cover(const struct ranges *set, struct offset_range r)
 {
     return range_is_empty(r) || (ranges_contain(set, r.first) && ranges_next(set, r.first).end >= r.end);

@@ -1,87 +1,116 @@
-/* Writes new segments for a range of offsets beside the old ones, and swaps them in (clean/swap.h). One pass is a task (task.h), so the
- * log takes appends and reads meanwhile. The batches come from the log itself and from other replicas, the sources:
+/* Repairs a damaged range of a log. It writes new segments for the range beside the old segments, and then
+ * swaps them in (clean/swap.h). The batches come from the log itself, and from other replicas, which are
+ * called "sources". A "piece" is one response of a source. A "pass" is one attempt to replace one range. A
+ * pass runs as a task (task.h), so the log takes appends and reads meanwhile.
  *
- *     repair_prepare() ──► repair_new(), run repair_task() to its end, repair_supply() whenever repair_needs() ──► repair_finish()
+ * Order:  call repair_prepare() and repair_new(). Run repair_task() to its end, and call repair_supply()
+ *         whenever repair_needs() returns true. Then call repair_finish().
+ * Always:
+ * 1. A pass replaces its whole range, or changes nothing. It never changes the log's start or end offset.
+ *    There are two exceptions for REPAIR_COPY. If the source contradicts the log's leader epochs, the log
+ *    becomes unverified (manifest.h). If the source contradicts the batch before the range, and the log is
+ *    unverified, that batch's last offset is marked as damaged, so that the next pass begins a segment
+ *    earlier.
+ * 2. A batch is written only if its CRC is right, and its offsets and its leader epoch continue those of the
+ *    batch before it.
+ * 3. Offsets stay in log_damage() until the producer state and .txnindex include their batches. After a
+ *    crash, the pass is repeated.
+ * 4. A pass leaves as much of the disk free as appends do.
  *
- * Always: 1. A pass replaces its whole range, or changes nothing. It never changes the log's start or end. But a REPAIR_COPY whose
- *            source contradicts the log's leader epochs leaves the log unverified. If it contradicts the batch before the range, that
- *            batch's last offset is damaged in an unverified log, so that the next pass begins a segment earlier.
- *         2. A batch is written only if its CRC is right, and its offsets and its leader epoch continue those before it.
- *         3. Offsets stay in log_damage() until producers and .txnindex have their batches. After a crash the pass is repeated.
- *         4. A pass leaves as much of the disk free as appends do.
- *
- * Loop:   the log's, but never during log_task_work(). repair_prepare() and repair_finish() wait for the disk (log.h, "lending").
- * Memory: one piece and one batch. On disk, a copy of the range. */
+ * Loop:   that of the log, but never during log_task_work(). repair_prepare() and repair_finish() wait for
+ *         the disk, so a serving loop has another thread call them (lend.h).
+ * Memory: one piece and one batch. On disk, a second copy of the range. */
 #pragma once
 #include "log/task.h"
 
-/* Each method has its own reason why the new segments are right. */
+/* How a repair gets its batches. Each method has its own reason why the new segments are right. */
 enum repair_method {
-    /* One segment, from its own good batches and any sources. It is installed only if it matches its row of the manifest. */
+    /* Rebuilds one segment from its own intact batches and from any other replicas. The new segment is
+     * installed only if it matches the checksums in the manifest. */
     REPAIR_MATCH,
-    /* All batches come from one source, for which the caller vouches. The source must not be compacted meanwhile. */
+    /* All batches come from one other replica, which the caller knows to be right. That replica's log must
+     * not be compacted meanwhile. */
     REPAIR_COPY,
-    /* Every batch that the log can serve stays, and sources supply the other offsets. */
+    /* Keeps every batch that the log can still serve, and gets only the other offsets from other replicas. */
     REPAIR_FILL
 };
 
+/* What one pass of a repair has to do. A "source" is another replica that supplies batches. */
 struct repair_order {
     enum repair_method method;
-    struct offset_range offsets; /* the segments that have any of them are replaced */
-    int n_sources;               /* each piece is asked of source 0 first */
-    bool prefers_sources;        /* REPAIR_MATCH: to the log's own batches */
-    bool accepts_gaps;           /* of a source; otherwise that source lacks the offsets */
-    bool accepts_kafka;          /* REPAIR_COPY: from Kafka */
-    bool accepts_diverged;       /* REPAIR_FILL: sources whose logs may not be a part of the leader's */
-    int64_t loaded_end;          /* for that: the log's end as it was found on the disk */
-    /* A diverged source's batch must have the leader epoch that the log expects. Where that is unknown, the previous batch's counts,
-     * or any before the piece's shared_below. */
+    struct offset_range offsets; /* the segments that contain any of these offsets are replaced */
+    int n_sources;               /* how many replicas can supply batches; source 0 is always asked first */
+    bool prefers_sources;        /* REPAIR_MATCH: try other replicas' batches before the log's own */
+    /* A gap in a source's batches is copied as a gap, as for a compacted log. If this is false, a gap means
+     * that the source lacks those offsets. */
+    bool accepts_gaps;
+    bool accepts_kafka; /* REPAIR_COPY: the source may be a Kafka broker */
+    /* REPAIR_FILL: also use sources whose logs may have diverged from the leader's log. */
+    bool accepts_diverged;
+    /* Only with `accepts_diverged`: the log's end offset as it was found on the disk. */
+    int64_t loaded_end;
+    /* Accept a batch from a source that may have diverged only if the batch has the leader epoch that this
+     * log expects at its offset. Where the log knows no epoch, the batch must have the previous batch's
+     * epoch. Batches before repair_piece.shared_below are exempt. */
     bool needs_known_epoch;
-    /* REPAIR_FILL: these offsets are given up. Empty batches replace those that no source has. Other offsets that no source has
-     * then stay damaged, and don't end the pass. */
+    /* Only for REPAIR_FILL: the offsets that the operator has given up. Where no source has such an offset,
+     * an empty batch takes its place. If this range isn't empty, other offsets that no source has stay
+     * damaged, and the pass continues instead of failing. */
     struct offset_range skip;
 };
 
-/* What a source has from the offset that it was asked for up to `end`. */
+/* The response of another replica (a source): what it has from the offset that it was asked for up to
+ * `end`. */
 struct repair_piece {
     int64_t end;
-    bool may_diverge;     /* then a batch counts only with the leader epoch that the log expects there */
-    int64_t shared_below; /* the source doesn't diverge before this offset */
-    bool is_lacking;      /* they are damaged, deleted, or beyond its end */
-    /* Unless it lacks them: all that it has there. Lent until the next piece is needed, or the task has ended. */
+    /* The source's log may have diverged. A batch is then used only if it has the leader epoch that this log
+     * expects at its offset. */
+    bool may_diverge;
+    int64_t shared_below; /* before this offset, the source's log hasn't diverged from this log */
+    /* The source can't supply these offsets: they are damaged, deleted, or beyond its log's end. */
+    bool is_lacking;
+    /* Unless `is_lacking`: all batches that the source has at these offsets. The bytes must stay valid until
+     * the repair needs the next piece, or its task has ended. */
     struct slice batches;
 };
 
 enum repair_outcome {
     OUTCOME_INTERRUPTED,
     OUTCOME_NO_SPACE,
-    OUTCOME_LACKING, /* no source has one of the offsets */
+    OUTCOME_LACKING, /* there is an offset that no source has */
     OUTCOME_MISMATCH,
     OUTCOME_INSTALLED
 };
 
 struct repair;
 
-/* The offsets of the segment that has `offset`, from the log's start on. */
+/* Returns the offsets of the segment that contains `offset`, without those before the log start offset. */
 struct offset_range repair_segment_offsets(const struct log *log, int64_t offset);
-/* The offsets to replace in one pass: that segment, and the following damaged ones whose epochs the log doesn't know. Otherwise the last
- * repaired epoch would seem to last across them. */
+/* Returns the offsets that one pass should replace in order to repair `offset`. They are those of its
+ * segment, and of the directly following damaged segments whose leader epochs the log doesn't know. If those
+ * segments were left out, the last repaired epoch would seem to continue through them. */
 struct offset_range repair_pass_offsets(const struct log *log, int64_t offset);
-/* Rolls the active segment if it is to be replaced. The manifest then covers the damage, so that a crash doesn't end the log there.
- * E_FULL: there is no room for the new segments. */
+/* Prepares the log for a repair. It rolls the active segment if the repair will replace that segment. The
+ * manifest then covers the damaged offsets, so that recovery after a crash doesn't end the log at the damage.
+ * Returns E_FULL if the disk has no room for the new segments. */
 enum err repair_prepare(struct log *log, const struct repair_order *order);
 
 struct repair *repair_new(struct log *log, const struct repair_order *order);
 struct log_task *repair_task(struct repair *r);
-/* True if the task's next work needs the piece of *source that begins at *offset. Without it, that work does nothing. */
+/* True if the repair needs batches from another replica before it can continue. It sets *source to that
+ * replica's index, and *offset to the first offset needed. Fetch the batches, and pass them to
+ * repair_supply(). Until then, the task makes no progress. */
 bool repair_needs(const struct repair *r, int *source, int64_t *offset);
-void repair_supply(struct repair *r, const struct repair_piece *piece); /* its end is after that offset */
+/* Gives the repair the batches that repair_needs() has asked for. piece->end must be above the offset that
+ * was asked for. */
+void repair_supply(struct repair *r, const struct repair_piece *piece);
 int64_t repair_bytes_written(const struct repair *r);
 
-/* ---- after the task has ended, however it has ---- */
+/* ---- after the task has ended, whatever its result ---- */
 
 enum repair_outcome repair_outcome(const struct repair *r);
 bool repair_has_skipped(const struct repair *r);
-/* After OUTCOME_INSTALLED: rebuilds producers and .txnindex, and takes the offsets out of log_damage(). */
+/* Completes a repair whose outcome is OUTCOME_INSTALLED. It rebuilds the producer state and .txnindex, and
+ * takes the repaired offsets out of log_damage(). */
 enum err repair_finish(const struct repair *r, struct log *log);
 void repair_drop(struct repair *r);

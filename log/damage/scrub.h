@@ -1,51 +1,68 @@
-/* Looks for damage in a log before a consumer finds it. One task (task.h) reads one stretch: some megabytes of one segment.
+/* The scrub reads a log in the background, to find damage before a consumer does. One task (task.h) reads one
+ * "stretch": some megabytes of one segment.
  *
- * The stretches of a segment make one scan (scan.h), of the files that its names lead to. So a stretch that doesn't continue the last one
- * goes back to the segment's start. Damaged batches go to log_damage(), and wrong indexes to log_reindex().
+ * Together, the stretches of a segment compare its batches with the manifest (scan.h). The files are opened
+ * anew by name, so a file that was removed or exchanged is noticed. A stretch that doesn't continue the
+ * previous stretch goes back to the segment's start. Damaged batches are added to log_damage(), and wrong
+ * indexes are left to log_reindex().
  *
- * An unscanned segment (manifest.h) gets its row from that scan. Its .txnindex is compared with the markers (abort_check.h).
+ * If the manifest has no checksums for a segment yet (it is "unscanned", see manifest.h), the scrub computes
+ * them. It also compares that segment's .txnindex with the transaction markers (abort_check.h).
  *
- * The first stretch also compares the manifest and leader-epoch-checkpoint with memory. The next full sync writes again what differs.
- * It removes the files of segments that the log doesn't have.
+ * A log's first stretch also compares the manifest file and leader-epoch-checkpoint with the state in memory,
+ * and the next full sync rewrites a file that differs. The first stretch also removes the files of segments
+ * that the log doesn't have.
  *
- * It reads with file_inspect(), so it sees what the disk has and leaves the page cache as it is. Only an active segment that has grown
- * since the last checkpoint is checked as consumers would get it, because appends would have to wait for a read from the disk. Where the disk
- * and the page cache differ, the right copy wins: a good batch in the cache is written back, and otherwise the cache is dropped.
+ * The scrub reads with file_inspect(), so it sees what the disk has, and leaves the page cache as it is. The
+ * exception is an active segment that has grown since the last checkpoint. That segment is checked as
+ * consumers would get it, because appends would have to wait for a read from the disk. Where the disk and the
+ * page cache differ, the intact copy wins: a valid batch in the cache is written back to the disk, and
+ * otherwise the cache is dropped.
  *
- * Memory: a buffer, while the pool works. */
+ * Memory: one buffer, while a thread of the pool works on the task. */
 #pragma once
 #include "log/task.h"
 
 struct log_scrub {
     struct log_task task;
     /* The results, once the task has ended with E_OK. */
-    int64_t next;         /* where the next stretch begins; at least log_end() if there is none */
-    bool is_partial;      /* that stretch is needed too, however far `next` is */
-    int64_t bytes;        /* of the batches that were checked, from the given offset on */
-    int64_t bytes_read;   /* from all files, with the read-ahead */
-    struct ranges damage; /* that wasn't known before; the caller drops it, however the task has ended */
-    bool restored;        /* some of that was written back from the page cache, and isn't in log_damage() */
+    int64_t next;       /* the offset at which the next stretch begins; >= log_end() if the log is done */
+    bool is_partial;    /* the scrub must run the next stretch too, even if `next` is at the log's end */
+    int64_t bytes;      /* bytes of the batches that were checked, from the given offset on */
+    int64_t bytes_read; /* bytes read from all files, including the read-ahead */
+    /* The damaged offsets that weren't known before. The caller frees this set, however the task has
+     * ended. */
+    struct ranges damage;
+    /* Some of the offsets in `damage` were repaired from the page cache, and so aren't in log_damage(). */
+    bool restored;
     bool wrong_index;
     /* ---- scrub.c's own ---- */
     int64_t max_bytes;
     struct manifest_row seen;
-    struct abort_check *aborts; /* of an unscanned segment */
-    bool active;                /* the segment may grow, and its last index rows may still be in memory */
-    int64_t indexed_offset;     /* the highest that a row of an index has named */
+    struct abort_check *aborts; /* checks the transactions, if the segment is unscanned */
+    bool active;                /* the segment may grow, and its last index entries may still be in memory */
+    int64_t indexed_offset;     /* the highest offset that the scrub has met in an index entry */
     bool is_first;              /* the stretch begins at the log's start */
     bool wrong_manifest;
-    int64_t found_generation;   /* of the newest manifest in the directory */
-    struct ranges bases;        /* at which the log has a segment, or may roll one */
-    struct epochs saved_epochs; /* empty if the file is missing or malformed */
-    bool check_aborts;          /* false: the log is damaged, so .txnindex has to wait for the repair */
+    int64_t found_generation;   /* the number of the newest manifest file in the directory */
+    struct ranges bases;        /* the offsets at which the log has a segment, or may begin a new one */
+    struct epochs saved_epochs; /* from leader-epoch-checkpoint; empty if that is missing or malformed */
+    /* False while the log is damaged: the check of .txnindex then waits for the repair. */
+    bool check_aborts;
 };
 
-/* The stretch begins at `offset`. It ends with its segment, or with the batch that reaches `max_bytes`. */
+/* Sets up a task that checks one stretch of the log for damage. The stretch begins at `offset`. It ends with
+ * its segment, or with the batch that reaches `max_bytes`. */
 void log_scrub_init(struct log_scrub *s, struct log *log, int64_t offset, int64_t max_bytes);
-int64_t log_scrub_bytes_left(const struct log *log, int64_t offset); /* from `offset` on; an estimate */
-bool log_is_scanned(const struct log *log); /* no segment is unscanned; false while the log is lent */
-/* Where the scrub that can't wait begins: at the first unscanned segment, or else at the one with the newest records. */
+/* Estimates the bytes of the log from `offset` to its end. */
+int64_t log_scrub_bytes_left(const struct log *log, int64_t offset);
+/* True if all segments have been read once, so that the manifest has checksums for each. Returns false while
+ * another thread has the log (lend.h). */
+bool log_is_scanned(const struct log *log);
+/* Returns the offset at which an urgent scrub should begin: the base offset of the first segment that has
+ * never been scanned, or else of the segment with the newest records. */
 int64_t log_scrub_urgent_offset(const struct log *log);
 
-/* The damage that precedes the log's first readable batch, with the gaps that compaction has left between those segments. Empty as a rule. */
+/* Returns the damaged offsets at the log's start, before its first readable batch. The range includes gaps
+ * that compaction has left between the damaged segments. Usually it is empty. */
 struct offset_range log_missing_start(const struct log *log);

@@ -1,10 +1,15 @@
-/* Lets another thread check batches against the manifest, so that the log's loop reads none of them.
+/* Lets another thread check a log's batches against the manifest, for example before an upload to the bucket.
+ * So the log's own loop needn't read the batches.
  *
- * A stretch lies between two rows of a segment that are known to be right (scan.h). Its batches are right if they lead from the first row to
- * the second. A long stretch is surveyed first: a pass over its headers finds the rows that divide it into short ones.
+ * A "row" (manifest.h) summarizes a segment's batches up to some position, with the CRC of their headers. A
+ * "stretch" is the bytes between two rows of a segment that are known to be right (scan.h). The stretch's
+ * batches are right if adding them to the first row gives the second row. A long stretch is "surveyed" first:
+ * a pass over its batch headers computes further rows, which divide the long stretch into short ones.
  *
- * Loop:   the log's, which must not be lent. The functions that take bytes are pure.
- * Memory: a segment keeps a row for each STRETCH_BYTES of a survey, until a reader has reached the last one. */
+ * Loop:   that of the log, and no other thread may have the log (lend.h). The functions that take bytes do no
+ *         I/O, and run anywhere.
+ * Memory: after a survey, the segment keeps a row for each STRETCH_BYTES, until a reader has reached the last
+ *         of those rows. */
 #pragma once
 #include "log/log.h"
 
@@ -13,18 +18,30 @@ enum { STRETCH_BYTES = 512 << 10 };
 struct stretch {
     struct manifest_row before, after;
 };
-/* Finds the one with the first batch from `offset` on. E_EOF: there is no such batch. E_OFFSET_NOT_AVAILABLE: its segment has no row yet. */
+/* Finds the stretch (a byte range with known checksums) that contains the first batch at or after `offset`.
+ * Returns E_EOF if there is no such batch. Returns E_OFFSET_NOT_AVAILABLE if the manifest has no checksums
+ * for that batch's segment yet. */
 enum err log_find_stretch(struct log *log, int64_t offset, struct stretch *out);
-bool stretch_is_short(const struct stretch *s); /* at most STRETCH_BYTES, or one batch */
-/* True if it has exactly these headers, and the CRCs hold from the offset `from` on. Damage in deleted records is never repaired. */
+/* True if the stretch has at most STRETCH_BYTES, or only one batch. */
+bool stretch_is_short(const struct stretch *s);
+/* True if `bytes` are the batches of the stretch: their headers match the stretch's checksum, and the batches
+ * from the offset `from` on have valid CRCs. The CRCs of earlier batches aren't checked, because damage in
+ * deleted records is never repaired. */
 bool stretch_has_batches(const struct stretch *s, struct slice bytes, int64_t from);
 
+/* A pass over the batch headers of a long stretch, which finds the points at which the stretch can be divided
+ * into short ones. */
 struct survey {
     struct stretch of;
-    struct manifest_row seen; /* of.before at first; its size is the position of the next bytes */
+    /* The summary of the batches so far. It begins as of.before, and seen.size is the file position of the
+     * next bytes to read. */
+    struct manifest_row seen;
     VECTOR(struct manifest_row) rows;
 };
-/* Returns false if the bytes aren't those of the stretch. The survey is complete when seen.size is of.after.size. */
+/* Continues the survey with `bytes`, read from the file position s->seen.size. Returns false if the bytes
+ * aren't those that the manifest describes. The survey is complete when s->seen.size equals
+ * s->of.after.size. */
 bool survey_add(struct survey *s, struct heap *heap, struct slice bytes);
-/* Takes a complete survey. The log must not have been truncated or rewritten since it began. */
+/* Stores the result of a complete survey in its segment, so that log_find_stretch() returns short stretches
+ * there. The log must not have been truncated or rewritten since the survey began. */
 void log_keep_survey(struct log *log, const struct survey *s);

@@ -1,29 +1,29 @@
-/* One of a node's log directories, with the small files at its top. Each directory can fail without the
- * others.
+/* One of a node's log directories (log.dirs), and the small files at its top. Each log directory can fail
+ * without the others. The files named weir-* are weir's own, and Kafka ignores them.
  *
- * <dir>/.lock                 held while a process uses the directory
- *       meta.properties       version, cluster.id, node.id, directory.id
- *       .kafka_cleanshutdown  {"version":0,"brokerEpoch":N,"incarnationId":"…","complete":true}: only after a clean stop.
- *                             Kafka ignores the last two fields, and leaves them out
- *       weir-reserve          space for metadata on a full disk (reserve.h)
- *       weir-cache.*          only for a moment: a block that was downloaded from tiered storage
- *       weir-boot-id          the kernel's boot id when the last process started
- *       weir-set-aside.*      records that a replica has truncated (set_aside.h)
- *       weir-topic-checkpoint which topics the rows of Kafka's checkpoints belong to (checkpoint.h)
- *       weir-manifest-checkpoint   how far each log reaches (manifest_file.h)
- *       weir-epoch-journal.*  only beside the metadata log: the leaders that the replicas have followed (epoch_journal.h)
- *       weir-from-kafka       empty: Kafka has used the directory at some time. So indexes may be coarse (segment.h), and
- *                             partition.metadata is synced at once (log.c)
- *       <topic>-<n>/          a partition
- *       …-delete/             a partition that is being deleted
- *       …-stray/              a partition that the metadata doesn't place on this node (stray.h)
- *       …-future/             a partition that Kafka was moving here from another log directory
+ *   <dir>/.lock                 locked while a process uses the directory
+ *         meta.properties       version, cluster.id, node.id, directory.id
+ *         .kafka_cleanshutdown  exists only after a clean stop:
+ *                               {"version":0,"brokerEpoch":N,"incarnationId":"…","complete":true}
+ *                               Kafka ignores the last two fields, and leaves them out
+ *         weir-reserve          keeps space for metadata on a full disk (reserve.h)
+ *         weir-cache.*          exists only for a moment: a block downloaded from tiered storage
+ *         weir-boot-id          the kernel's boot id when the last process started
+ *         weir-set-aside.*      saved copies of records that a replica has truncated (set_aside.h)
+ *         weir-topic-checkpoint the topic ids for the rows of Kafka's checkpoints (checkpoint.h)
+ *         weir-manifest-checkpoint   how far each log reaches (manifest_file.h)
+ *         weir-epoch-journal.*  only beside the metadata log: the leader epochs that the replicas
+ *                               have followed (epoch_journal.h)
+ *         weir-from-kafka       empty; Kafka has used the directory at some time. So indexes may be
+ *                               coarse (segment.h), and partition.metadata is synced at once (log.c)
+ *         <topic>-<n>/          a partition
+ *         …-delete/             a partition that is being deleted
+ *         …-stray/              a partition that the metadata doesn't place on this node (stray.h)
+ *         …-future/             a partition that Kafka was moving here from another log directory
  *
- * The files weir-* are ours. Kafka ignores them.
- *
- * Loop: a `struct log_dir` belongs to one loop. Loops that share a directory have one each. The loop
- *       that detects a failure notifies the others (log_env.failed), and they call log_dir_fail(). The functions
- *       that take a path keep no state. */
+ * Loop: a `struct log_dir` belongs to one loop, so each loop that uses the directory has its own. The loop
+ *       that detects a failure notifies the other loops (log_env_config.failed), and they call
+ *       log_dir_fail(). The functions that take a path keep no state. */
 #pragma once
 /* Advice in the error message for a read-only directory. The packaged systemd unit may only write to /var/lib/weir. */
 #define SERVICE_WRITES_ADVICE                                                                                \
@@ -33,78 +33,88 @@
 
 struct log_dir {
     char *path;
-    bool offline;             /* permanent: all its logs return E_KAFKA_STORAGE_ERROR */
+    bool offline;             /* the directory has failed for good: its logs return E_KAFKA_STORAGE_ERROR */
     enum err why;             /* the error that took it offline */
-    const char *failed_while; /* and the operation */
+    const char *failed_while; /* the operation that got that error */
     bool deletions_unsynced;  /* log_delete_unsynced() has renamed a log, and the rename isn't synced yet */
     bool full;                /* the disk is full: appends get E_FULL until there is space */
     int64_t full_retry_ms;    /* wall clock: no append is attempted before this time */
     int64_t budget;           /* bytes that may be appended without checking the free space again */
     int64_t budget_until_ms;  /* when that budget expires */
-    unsigned budget_releases; /* log_env_config.reserve_releases when it began */
+    unsigned budget_releases; /* the value of log_env_config.reserve_releases when `budget` was set */
     struct list removals;     /* files that wait to be deleted, by due time (removals.h) */
 };
 
-/* meta.properties. E_NOENT: the directory isn't formatted; E_MALFORMED: a line is missing or wrong. */
+/* The content of a log directory's meta.properties. log_meta_read() returns E_NOENT if the directory isn't
+ * formatted, and E_MALFORMED if a line is missing or wrong. */
 struct log_meta {
     char cluster_id[64];
     int32_t node_id;
     struct uuid directory_id;
 };
 enum err log_meta_read(struct io *io, const char *dir, struct log_meta *out);
-bool log_meta_is_missing(struct io *io, const char *dir); /* it opens nothing */
+/* True if the directory has no meta.properties. This check opens no file. */
+bool log_meta_is_missing(struct io *io, const char *dir);
 enum err log_meta_write(struct io *io, const char *dir, const struct log_meta *meta);
 
 /* Creates the directory and those above it, unless they exist. */
 enum err log_dir_make(struct io *io, const char *dir);
 
-enum err log_dir_lock(struct io *io, const char *dir, struct file **out); /* E_BUSY: another process has it */
+/* Locks the directory's .lock file. Returns E_BUSY if another process holds the lock. */
+enum err log_dir_lock(struct io *io, const char *dir, struct file **out);
 
-/* These two change nothing. After an error, *obstacle is the path that this process can't write to, from the arena. */
-/* Whether log_dir_make() would succeed, and the directory could be written. E_EXISTS: the obstacle isn't a directory. */
+/* log_dir_check_make() and log_dir_check_writable() change nothing on the disk. After an error, *obstacle is
+ * the path that this process can't write to, allocated from the arena. */
+/* Checks that log_dir_make() would succeed, and that the directory would be writable. Returns E_EXISTS if
+ * *obstacle exists but isn't a directory. */
 enum err log_dir_check_make(struct io *io, const char *dir, struct arena *a, const char **obstacle);
 /* True if "Orders-0" and "orders-0" are the same name in this formatted directory, as on most disks of macOS and Windows. */
 bool log_dir_ignores_case(struct io *io, const char *dir);
-/* Whether the directory, its lock, its partitions and their segments can be written. */
+/* Checks that this process can write to the directory, its lock file, its partitions and their segments. */
 enum err log_dir_check_writable(struct io *io, const char *dir, struct arena *a, const char **obstacle);
 
 /* How the last process left this directory. Read once at the start, before anything is written. */
 struct log_dir_last_run {
-    bool clean;     /* it shut down cleanly, so no recovery is needed */
-    bool same_boot; /* the page cache outlived the process */
-    /* The next three are set after a clean shutdown. That process may have registered without learning its broker epoch. */
-    int64_t broker_epoch;      /* its last known epoch; -1: none */
-    struct uuid incarnation;   /* zero: not written */
-    bool is_complete;          /* that process knew that its logs were complete */
-    uint8_t kafka_checkpoints; /* a bit for each of checkpoint_names that Kafka has written last */
-    bool written_by_kafka;     /* Kafka has run here since weir's last checkpoint */
-    bool from_kafka;           /* Kafka has run here at some time */
+    bool clean;     /* the process shut down cleanly, so no recovery is needed */
+    bool same_boot; /* the machine hasn't restarted since, so the page cache has survived */
+    /* The next three fields are set only after a clean shutdown. The last process may have registered with
+     * the controller without learning its broker epoch, so its incarnation id is saved too. */
+    int64_t broker_epoch;    /* the process's last known broker epoch; -1 if it knew none */
+    struct uuid incarnation; /* the process's incarnation id; zero if the marker file has none */
+    bool is_complete;        /* the process knew that its logs lacked no records */
+    /* Bit i is set if Kafka, and not weir, has last written the file checkpoint_names[i]. */
+    uint8_t kafka_checkpoints;
+    bool written_by_kafka; /* Kafka has run here since weir's last checkpoint */
+    bool from_kafka;       /* Kafka has run here at some time */
 };
 enum err log_dir_last_run_read(struct io *io, const char *dir, struct log_dir_last_run *out);
 /* Durably removes the clean-shutdown marker, and writes the boot id if it has changed. */
 enum err log_dir_mark_running(struct io *io, const char *dir, const struct log_dir_last_run *past);
-/* Call it before Kafka's checkpoints are replaced. It writes weir-from-kafka, and removes weir-topic-checkpoint, which
- * says nothing about their rows. */
+/* Takes over a log directory that Kafka has used. Call it before Kafka's checkpoint files are replaced. It
+ * creates weir-from-kafka, and removes weir-topic-checkpoint, whose topic ids don't apply to the rows that
+ * Kafka has written. */
 enum err log_dir_take_from_kafka(struct io *io, const char *dir);
 /* Writes the clean-shutdown marker. Call it after all logs are closed. */
 enum err log_dir_mark_clean(struct io *io, const char *dir, int64_t broker_epoch, struct uuid incarnation,
                             bool is_complete);
 
 enum log_dir_kind { LOG_DIR_LIVE, LOG_DIR_DELETE, LOG_DIR_STRAY, LOG_DIR_FUTURE };
-/* `topic` points into `name`. */
+/* The callback of log_dir_list(), for one partition directory. `topic` points into `name`. */
 typedef void (*log_dir_cb)(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,
                            int32_t partition);
 /* Calls `each` for every partition directory, in name order, without opening it. */
 enum err log_dir_list(struct io *io, const char *dir, log_dir_cb each, void *arg);
-/* Returns false if `name` isn't the name of a partition directory. */
+/* Splits the name of a partition directory, such as "orders-3", into its kind, topic and partition. Returns
+ * false if `name` is no such name. */
 bool log_dir_parse(const char *name, enum log_dir_kind *kind, struct slice *topic, int32_t *partition);
 /* Turns "t-0" into "t-0.<hex>-delete", -stray or -future. The topic is shortened if the name would exceed 255 bytes. The caller frees the
  * result. */
 char *log_dir_unique_name(struct io *io, const char *name, const char *ending);
-/* Renames the directory to <name>.<uuid>-stray. */
+/* Renames the partition directory dir/name to <name>.<uuid>-stray. */
 enum err log_dir_mark_stray(struct io *io, const char *dir, const char *name);
-/* Renames `name`, the directory of `partition` ("t-0") or its copy …-future, to <partition>.<uuid>-delete. */
+/* Renames the partition directory dir/name to <partition>.<uuid>-delete, without a sync. `partition` is a
+ * name such as "t-0". `name` is either the same, or that of the partition's …-future directory. */
 enum err log_dir_mark_deleted_unsynced(struct io *io, const char *dir, const char *name,
                                        const char *partition);
-/* Reads partition.metadata. */
+/* Reads the topic id from dir/name/partition.metadata. */
 enum err log_dir_topic_id(struct io *io, const char *dir, const char *name, struct uuid *out);

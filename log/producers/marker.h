@@ -15,9 +15,10 @@ struct marker {
     int32_t coordinator_epoch;
 };
 
-/* Adds the batch to `out`. */
+/* Appends a control batch with this marker to `out`. */
 void marker_build(const struct marker *m, int64_t now_ms, struct bytes *out);
-/* Returns false if the batch isn't a transaction marker, or if compaction has emptied it. The whole batch must be in memory. */
+/* Parses a transaction marker into *m. Returns false if the batch isn't a marker, or if compaction has
+ * removed its record. The whole batch must be in memory. */
 bool marker_read(const struct batch_view *v, struct marker *m);
 /* Fills *b from a batch. A control batch must be completely in memory, because its marker is read. */
 void producer_batch_from_view(const struct batch_view *v, struct producer_batch *b);

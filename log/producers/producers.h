@@ -30,77 +30,82 @@ enum { PRODUCER_BATCHES_MAX = 5, PRODUCERS_MAX = 100000 };
 
 /* What producers_check() and producers_apply() need to know of a batch; only the latter uses the offsets. */
 struct producer_batch {
-    int64_t producer_id; /* not -1 */
+    int64_t producer_id; /* must not be -1 */
     int64_t base_offset;
     int64_t last_offset;
     int64_t max_timestamp;
-    int64_t appended_ms;   /* by this node's clock; 0: the batch is read from the log */
-    int32_t base_sequence; /* -1: has none */
+    int64_t appended_ms;   /* when it was appended, by this node's clock; 0 if it is read from the log */
+    int32_t base_sequence; /* -1 if the batch has no sequence number */
     int16_t epoch;
     bool transactional;
     bool control;               /* an end-of-transaction marker */
     bool aborts;                /* the marker aborts the transaction */
-    int32_t coordinator_epoch;  /* of a marker */
+    int32_t coordinator_epoch;  /* only for a marker */
     int8_t transaction_version; /* see struct log_append; only producers_check() uses it */
 };
 
+/* One of a producer's last five batches, which is remembered in order to recognize a retry. */
 struct producer_past {
     int64_t last_offset;
     int64_t timestamp;
     int32_t last_sequence;
-    int32_t offset_delta; /* last offset - base offset, and the same between sequences */
+    int32_t offset_delta; /* last offset - base offset, which is also last sequence - first sequence */
 };
 
 struct producer {
     int64_t id;
     int64_t last_timestamp;
-    int64_t txn_first;         /* first offset of its open transaction; -1: none */
-    int32_t coordinator_epoch; /* -1: no marker yet */
+    int64_t txn_first;         /* the first offset of its open transaction; -1 if none is open */
+    int32_t coordinator_epoch; /* from its last marker; -1 if it has had no marker yet */
     int16_t epoch;
     uint16_t n; /* entries in `past`, oldest first */
     struct producer_past past[PRODUCER_BATCHES_MAX];
 };
 
-/* A transaction that is open, or whose marker isn't known to be replicated. */
+/* A transaction that holds back the last stable offset: it is open, or its marker isn't known to be
+ * replicated. */
 struct unstable {
-    int64_t first;    /* its first offset */
-    int64_t marker;   /* -1: it is open */
+    int64_t first;    /* the transaction's first offset */
+    int64_t marker;   /* the offset of its marker; -1 while it is open */
     int64_t began_ms; /* when it began; see producers_oldest_open_ms() */
 };
 
-/* A row of .txnindex (aborted.h). */
+/* An aborted transaction, as an entry of a .txnindex file stores it (segment/aborted.h). */
 struct aborted {
     int64_t producer_id;
     int64_t first;
-    int64_t last;   /* offset of its marker */
-    int64_t stable; /* no transaction that was aborted later begins below it */
+    int64_t last; /* offset of its marker */
+    /* The last stable offset after the marker. No transaction that was aborted later begins below it. */
+    int64_t stable;
 };
 
 struct producers {
     struct heap *heap;
     uint64_t seed;
     struct producer *rows; /* in order of first appearance */
-    uint32_t *index;       /* open addressing: row + 1 */
+    /* A hash table by producer id, with open addressing; a slot has the index in `rows` + 1. */
+    uint32_t *index;
     uint32_t n;
     uint32_t capacity;
     uint32_t index_mask;
-    uint32_t open_n;        /* rows with an open transaction */
-    struct usage *open_sum; /* the owner's sum of open_n over many tables; may be NULL */
+    uint32_t open_n;        /* how many producers have an open transaction */
+    struct usage *open_sum; /* the sum of open_n over all logs of the same user; may be NULL */
     struct unstable *unstable;
-    uint32_t unstable_from; /* the entries before this index are replicated */
+    uint32_t unstable_from; /* the entries of `unstable` before this index have a replicated marker */
     uint32_t unstable_n;
     uint32_t unstable_capacity;
     int64_t replicated;    /* the last known high watermark */
     int64_t end;           /* the state reflects the log below this offset */
-    int64_t snapshot;      /* offset of the newest snapshot file; 0: none */
-    uint32_t snapshot_crc; /* the CRC in that file */
-    bool snapshot_dirty;   /* that file may not be synced */
+    int64_t snapshot;      /* offset of the newest snapshot file; 0 if there is none */
+    uint32_t snapshot_crc; /* the CRC in the newest snapshot file */
+    bool snapshot_dirty;   /* the newest snapshot file may not be synced yet */
 };
 
 /* Where an append came from. That decides how much is checked. */
 enum producer_origin { FROM_CLIENT, FROM_COORDINATOR, FROM_LEADER };
 
-int32_t producer_sequence_add(int32_t sequence, int32_t n); /* wraps to 0 as in Kafka; -1 stays -1 */
+/* Adds `n` to a sequence number. After 2^31-1 comes 0, as in Kafka. A sequence of -1 stays -1. */
+int32_t producer_sequence_add(int32_t sequence, int32_t n);
 int32_t producer_sequence_sub(int32_t sequence, int32_t n);
 static inline int32_t producer_last_sequence(const struct producer *r)
 {
@@ -111,7 +116,7 @@ static inline int64_t producer_last_offset(const struct producer *r)
     return r->n ? r->past[r->n - 1].last_offset : -1;
 }
 
-/* True if this is the last batch with records that `r` remembers. */
+/* True if `b` is the newest batch that the state of the producer `r` remembers. Always false for a marker. */
 bool producer_ends_with(const struct producer *r, const struct producer_batch *b);
 
 void producers_init(struct producers *p, struct heap *h, uint64_t seed); /* seed: from io_random */
@@ -120,36 +125,41 @@ void producers_clear(struct producers *p, int64_t end); /* removes all producers
 
 /* Returns NULL for an unknown producer. The result is valid until the next change. */
 const struct producer *producers_get(const struct producers *p, int64_t id);
-/* May this batch be appended? b->last_offset - b->base_offset must be right, the offsets themselves needn't be.
- * E_DUPLICATE_SEQUENCE_NUMBER        a client resent it; respond with success and the offsets in *past
- * E_OUT_OF_ORDER_SEQUENCE_NUMBER     a gap, a repetition older than five batches, or a new epoch not at 0
- * E_INVALID_PRODUCER_EPOCH           the producer has a newer epoch
- * E_INVALID_TXN_STATE                a non-transactional batch while a transaction is open
- * E_TRANSACTION_COORDINATOR_FENCED   a marker from an older coordinator */
+/* Checks whether the batch `b` may be appended. b->last_offset - b->base_offset must be right, but the
+ * offsets themselves needn't be. Returns E_OK, or:
+ * - E_DUPLICATE_SEQUENCE_NUMBER: a client has sent the batch before. Respond with success, and with the
+ *   offsets in *past.
+ * - E_OUT_OF_ORDER_SEQUENCE_NUMBER: the sequence leaves a gap, repeats a batch older than the last five, or
+ *   isn't 0 in a new epoch.
+ * - E_INVALID_PRODUCER_EPOCH: the producer has a newer epoch.
+ * - E_INVALID_TXN_STATE: the batch isn't transactional, but its producer has an open transaction.
+ * - E_TRANSACTION_COORDINATOR_FENCED: the batch is a marker from an older coordinator. */
 enum err producers_check(const struct producers *p, const struct producer_batch *b,
                          enum producer_origin origin, struct producer_past *past);
-/* Applies a batch that is in the log, and moves p->end past it. */
+/* Updates the producer state for a batch that has been appended to the log, and moves p->end past the
+ * batch. */
 void producers_apply(struct producers *p, const struct producer_batch *b);
 /* Moves p->end past batches that have no producer. */
 void producers_advance(struct producers *p, int64_t end);
-/* Adds a producer from a snapshot. If an id occurs twice, the later row counts. */
+/* Adds a producer from a snapshot. If the same producer id is added twice, the later `row` counts. */
 void producers_put(struct producers *p, const struct producer *row);
 /* Returns the last stable offset for the high watermark `hw`: the first offset of the oldest transaction that is open or has its marker at
  * or above `hw`, or else `hw`. Once `hw` has passed a marker, later calls must not pass a lower one. */
 int64_t producers_last_stable_offset(struct producers *p, int64_t hw);
-/* Call this before producers_apply(). True if the batch aborts a transaction that has records in this
- * partition, which *out describes. */
+/* Returns true, and describes the transaction in *out, if the batch is a marker that aborts a transaction
+ * with records in this partition. Call this before producers_apply(). */
 bool producers_describe_abort(const struct producers *p, const struct producer_batch *b, struct aborted *out);
 /* Records a transaction whose marker may not be replicated. Does nothing if a transaction with the same first offset is known. */
 void producers_unstable_put(struct producers *p, struct unstable u);
-/* For how long the first open transaction has been open; -1: there is none. Files don't say when a batch was appended. So after a load
- * the producer's timestamp counts, but at the latest the time of the first call. */
+/* Returns for how many ms the oldest open transaction has been open, or -1 if none is open. The log's files
+ * don't say when a batch was appended. So for a transaction that was loaded from the disk, the producer's
+ * timestamp counts as its beginning, or the time of the first call if that is earlier. */
 int64_t producers_oldest_open_ms(struct producers *p, int64_t now_ms);
 /* Removes the producers whose last batch is at least `expiration_ms` old and that have no open transaction. Returns their number. */
 uint32_t producers_expire(struct producers *p, int64_t now_ms, int64_t expiration_ms);
 /* Evicts about half of the producers, those with the oldest last batches. Producers with an open transaction are kept. */
 void producers_evict_older_half(struct producers *p);
-/* Returns true if compaction must keep this batch, even without records: only this batch has a live producer's last
- * sequence or epoch. */
+/* Returns true if compaction must keep this batch's header even without records, because no other batch has
+ * the last sequence number or the epoch of a producer that hasn't expired. */
 bool producers_need_batch(const struct producers *p, int64_t producer_id, int16_t epoch, int64_t last_offset,
                           bool control);

@@ -33,10 +33,12 @@ enum err snapshot_list_read(struct snapshot_list *out, struct io *io, const char
 void snapshot_list_drop(struct snapshot_list *l);
 
 void snapshot_encode(const struct producers *p, struct bytes *out);
-/* Adds the rows to `p`. E_MALFORMED, E_CORRUPT_MESSAGE: nothing is added. */
+/* Adds the producers in `s`, the content of a snapshot file, to `p`. If the snapshot is invalid, it returns
+ * E_MALFORMED or E_CORRUPT_MESSAGE, and adds nothing. */
 enum err snapshot_decode(struct producers *p, struct slice s);
 
-/* The same for an empty `p`, and a snapshot that must describe only records before `offset`. */
+/* Like snapshot_decode(), but `p` must be empty, and the snapshot is also invalid if it describes a record at
+ * or after `offset`. */
 enum err snapshot_decode_at(struct producers *p, struct slice s, int64_t offset);
 
 /* Writes the snapshot for offset p->end, unless it exists already. Until it is synced, a power cut may tear the file. */
@@ -47,11 +49,13 @@ enum err snapshot_sync(struct io *io, const char *dir, int64_t offset);
 
 /* Fills an empty `p` from the file for that offset. */
 enum err snapshot_read(struct producers *p, struct io *io, const char *dir, int64_t offset);
-/* Sets `p` from the newest valid snapshot in (log_start, log_end], without expired producers. Deletes files outside
- * that range, and damaged ones. The log must then be applied from p->end on: the snapshot's offset, or log_start.
- * Also used after a truncation. */
+/* Replaces the state in `p` by the newest valid snapshot whose offset is in (log_start, log_end], without the
+ * expired producers. It deletes the snapshot files outside that range, and damaged ones. The caller must then
+ * apply the log's batches from p->end on, which is the snapshot's offset, or log_start if there is no
+ * snapshot. It is used at startup and after a truncation. */
 enum err snapshot_reload(struct producers *p, struct io *io, const char *dir, int64_t log_start,
                          int64_t log_end, int64_t now_ms, int64_t expiration_ms);
 
 enum err snapshot_remove(struct io *io, const char *dir, int64_t offset); /* a missing file is no error */
-enum err snapshot_remove_before(struct io *io, const char *dir, int64_t offset); /* exclusive */
+/* Removes the snapshot files whose offsets are below `offset`. */
+enum err snapshot_remove_before(struct io *io, const char *dir, int64_t offset);

@@ -1,5 +1,6 @@
-/* What the steps of opening a log share. recover.c has their order.
- * Loop: the log's. All calls wait for the disk. */
+/* The state and the functions that the steps of log recovery share. Recovery runs when a log is opened, and
+ * recover.c calls the steps in order.
+ * Loop: that of the log. All calls wait for the disk. */
 #pragma once
 #include "log/log_internal.h"
 #include "log/manifest_file.h"
@@ -7,17 +8,21 @@
 /* The files that a partition's directory has for one base offset. */
 struct listed_segment {
     int64_t base;
-    uint8_t kinds; /* a bit per segment_file */
+    uint8_t kinds; /* bit (1 << kind) is set for each enum segment_file that exists */
 };
 
 struct listing {
     struct heap *heap;
-    VECTOR(struct listed_segment) segments; /* by base */
-    struct bytes leftovers;                 /* the names of files to remove, each with a NUL */
-    int64_t generation;                     /* of the newest manifest; 0: there is none */
+    VECTOR(struct listed_segment) segments; /* sorted by base offset */
+    /* The names of *.deleted and *.tmp files to remove, each ending in a NUL. */
+    struct bytes leftovers;
+    int64_t generation; /* the number of the newest manifest file; 0 if there is none */
     int n_manifests;
-    int64_t limit; /* the lowest offset in the name of a .recovery file; INT64_MAX: there is none */
-    bool has_swap; /* a swap was interrupted (clean/swap.h) */
+    /* The lowest offset in the name of a <offset>.recovery file, or INT64_MAX if there is no such file. The
+     * recovery point is at most this offset. */
+    int64_t limit;
+    /* There are .cleaned or .swap files, so a replacement of segments was interrupted (clean/swap.h). */
+    bool has_swap;
 };
 
 struct recovery {
@@ -25,28 +30,39 @@ struct recovery {
     const struct log_start *from;
     char *path;
     struct listing listing;
-    int64_t rewrite_from; /* the rows of .txnindex may be missing or wrong from this offset on */
+    int64_t rewrite_from; /* the entries of .txnindex may be missing or wrong from this offset on */
 };
 
 /* ---- listing.c ---- */
-enum err listing_read(struct io *io, const char *dir, struct listing *out); /* drop it in any case */
+/* Lists the files of a partition's directory. Call listing_drop(out) whatever the result. */
+enum err listing_read(struct io *io, const char *dir, struct listing *out);
 void listing_drop(struct listing *l);
-/* Gives the log a segment for each .log from offset `from` on, with an empty row. Removes leftovers, and the files of all other segments
- * that the log doesn't have. */
+/* Adds a segment to the log for each listed .log file whose base offset is at least `from`. The new segments
+ * have empty manifest rows. Removes the *.deleted and *.tmp files, and the files of all other segments that
+ * the log doesn't have. */
 enum err listing_add_segments(struct recovery *r, int64_t from);
 bool listing_has_file(const struct listing *l, int64_t base, enum segment_file kind);
-enum err recovery_write_limit(struct recovery *r, int64_t offset); /* a .recovery file, durably */
+/* Durably creates the file <offset>.recovery, so that after a crash the next recovery scans the log from
+ * `offset` at the latest. */
+enum err recovery_write_limit(struct recovery *r, int64_t offset);
 enum err recovery_remove_limit(struct recovery *r);
 
-/* ---- tail.c: what follows the synced part ---- */
-/* Extends the rows, from segment i on, by the unbroken run of good batches, and removes the rest. */
+/* ---- tail.c: the batches that were appended after the last checkpoint ---- */
+/* Scans the batches that the manifest doesn't describe yet, from the segment with index `i` on. Keeps the
+ * unbroken run of valid batches, adds them to the segments' manifest rows, and removes all that follows. */
 enum err recovery_scan_tail(struct recovery *r, uint32_t i);
-enum err recovery_cut_segment(struct recovery *r, struct segment *s); /* to the size of its row */
-enum err recovery_drop_segments(struct recovery *r, uint32_t first);  /* that one, and all after it */
-/* Counts the leading rows of both indexes that are in order and lie before offset `limit`. */
+/* Truncates the segment's .log file to s->row.size. */
+enum err recovery_cut_segment(struct recovery *r, struct segment *s);
+/* Deletes the segment with the index `first`, and all later segments. */
+enum err recovery_drop_segments(struct recovery *r, uint32_t first);
+/* Counts the usable entries at the start of the segment's offset index (*index_n) and time index (*time_n):
+ * those that are in order, and lie before the offset `limit`. */
 enum err recovery_count_index_rows(struct segment *s, int64_t limit, uint32_t *index_n, uint32_t *time_n);
-enum err recovery_index_tail(struct segment *s, int64_t from); /* writes the index rows from there on again */
+/* Rebuilds the entries of the segment's two indexes from the offset `from` on. */
+enum err recovery_index_tail(struct segment *s, int64_t from);
 
 /* ---- adopt.c, recover_epochs.c: a log without a manifest ---- */
-enum err recovery_adopt_files(struct recovery *r); /* sets the rows, the start and `recovered` */
+/* Builds the state of a log without a manifest from its files: the segments' rows, the start offset and the
+ * recovery point. */
+enum err recovery_adopt_files(struct recovery *r);
 enum err recovery_adopt_epochs(struct recovery *r);

@@ -1,10 +1,16 @@
-/* Says whether a crash can explain a bad batch. A partition ends there in any case, and this decides what is set aside, and what
- * the operator is told. The metadata log doesn't open unless a crash explains it.
+/* Tells whether a crash can explain an invalid batch that recovery has found, or whether the disk must have
+ * damaged the batch. A crash can explain two things:
  *
- *  1. A killed process leaves a file that ends too early, never wrong bytes.
- *  2. A power cut loses whole sectors that weren't synced. They read as zeros, because the file only grows.
+ * 1. A killed process leaves a file that ends too early, but never wrong bytes.
+ * 2. A power cut loses whole sectors that weren't synced. Those sectors read as zeros, because the file only
+ *    grows.
  *
- * Loop: the log's. Memory: up to TORN_READ_BYTES, during the call. */
+ * A partition's log ends at the invalid batch in either case. The answer only decides which bytes are saved
+ * (set_aside.h), and what the operator is told. The metadata log refuses to open unless a crash explains the
+ * batch.
+ *
+ * Loop:   that of the log.
+ * Memory: up to TORN_READ_BYTES, during the call. */
 #pragma once
 #include "base/io.h"
 
@@ -17,10 +23,11 @@ enum tail {
     TAIL_HAS_HOLE,  /* a sector of the batch is all zeros */
     TAIL_DAMAGED
 };
-/* The bad batch is at position `at` of a file with `size` bytes. */
+/* Classifies the invalid batch at the position `at` of a file that has `size` bytes. */
 enum err tail_classify(struct heap *h, struct file *file, int64_t at, int64_t size, enum tail *out);
 /* Sets *out to the position where a preallocated file's trailing zeros begin, rounded up to a sector. It is `at` if only zeros
  * follow `at`, and `size` if the file isn't preallocated. */
 enum err tail_find_unused(const struct log *log, struct file *file, int64_t at, int64_t size, int64_t *out);
-/* The same for any file. *out may then lie beyond the file's end. */
+/* Sets *out to the position where the file's trailing zeros begin, like tail_find_unused(), but also for a
+ * file that isn't preallocated. *out is rounded up to a sector, so it may lie beyond the file's end. */
 enum err tail_find_final_zeros(struct heap *h, struct file *file, int64_t at, int64_t *out);

@@ -22,18 +22,27 @@
 enum { ABORTED_ROW = 34 };
 
 void aborted_encode(const struct aborted *a, uint8_t row[ABORTED_ROW]);
-/* Appends a row. On an error nothing is added. */
+/* Appends the aborted transaction `a` to the segment's .txnindex. On an error nothing is added. */
 enum err aborted_add(struct segment *s, const struct aborted *a);
-/* Removes the row that aborted_add() has just added. It reads nothing, so a serving loop may call it. */
+/* Removes the .txnindex row that aborted_add() has just added. `old_crc` is s->row.aborted_crc from before
+ * that call. It reads nothing from the disk, so a serving loop may call it. */
 enum err aborted_undo_add(struct segment *s, uint32_t old_crc);
-/* Sets the .txnindex fields of *row to the rows of markers before `offset`. E_MALFORMED: the file differs from the segment's row. */
+/* Sets row->aborted_n and row->aborted_crc to describe only the .txnindex entries whose markers are before
+ * `offset`. Returns E_MALFORMED if the file differs from what the manifest says (s->row). */
 enum err aborted_describe_before(struct segment *s, int64_t offset, struct manifest_row *row);
-enum err aborted_keep(struct segment *s, const struct manifest_row *row); /* removes all later rows */
-enum err aborted_truncate(struct segment *s, int64_t offset);             /* both of these */
-/* When the log is opened: cuts the file to the segment's row, or makes that row from it. E_MALFORMED: the file has to be rebuilt. */
+/* Truncates .txnindex to its first row->aborted_n entries. */
+enum err aborted_keep(struct segment *s, const struct manifest_row *row);
+/* Removes the .txnindex entries whose markers are at or after `offset`: aborted_describe_before(), then
+ * aborted_keep(). */
+enum err aborted_truncate(struct segment *s, int64_t offset);
+/* Loads the segment's .txnindex when the log is opened. With `has_row`, the manifest describes the file, and
+ * the file is truncated to that description. Otherwise the description (s->row) is computed from the file.
+ * Returns E_MALFORMED if the file has to be rebuilt. */
 enum err aborted_load(struct segment *s, bool has_row);
-/* Compares the rows that the segment should have with their CRC. E_MALFORMED: they differ. */
+/* Checks the entries of the segment's .txnindex against the count and the CRC in the manifest. Returns
+ * E_MALFORMED if they differ. */
 enum err aborted_verify(struct segment *s);
-/* Adds to `out` the aborted transactions that have records in [from, upto) and their marker in this segment. Sets *more if later segments
- * must be searched too. E_MALFORMED: aborted_verify() has failed. Fetches repeat that for a long file only when it is opened. */
+/* Adds to `out` the aborted transactions that have records in [from, upto) and their marker in this segment.
+ * Sets *more if later segments must be searched too. It first checks the file with aborted_verify(), and
+ * returns E_MALFORMED if that fails. For fetches, a long file is checked only once each time it is opened. */
 enum err aborted_find(struct segment *s, int64_t from, int64_t upto, struct aborted_list *out, bool *more);

@@ -1,38 +1,53 @@
-/* Keeps log_read() and log_search() from waiting for the disk, in an environment with `never_wait`. Between cold_begin() and cold_end()
- * two things end the call with E_COLD, which its functions pass up unchanged:
+/* Keeps log_read() and log_search() from waiting for the disk on a loop that serves clients
+ * (log_env_config.never_wait). Bytes are "cold" if they aren't in the page cache.
  *
- *     bytes that aren't in the page cache        the caller has the pool read them, and calls again
- *     work that scans a segment or writes files  the segment is marked for log_reindex(), and the caller gets E_PENDING
+ * Those functions bracket their work with cold_begin() and cold_end(). In between, two things end the work
+ * with E_COLD, which all inner functions pass up unchanged:
+ * - The work needs cold bytes. The caller then has the thread pool read the bytes, and calls again.
+ * - The work would have to scan a segment or write files. The segment is then marked for log_reindex(), and
+ *   the caller gets E_PENDING.
  *
- * Outside such a call, and in other environments, the same functions wait for the disk and rebuild at once. */
+ * Outside that bracket, and on other loops, the same inner functions wait for the disk, and rebuild indexes
+ * at once. */
 #pragma once
 #include "log/segment/segment.h"
 
-enum { COLD_SCAN_MAX = 4 << 20 }; /* a longer scan for damage or timestamps is left to log_reindex() */
+/* A serving loop scans at most this many bytes for damage or timestamps. A longer scan is left to
+ * log_reindex(). */
+enum { COLD_SCAN_MAX = 4 << 20 };
 enum reindex { REINDEX_TIMESTAMPS = 1, REINDEX_INDEXES = 2, REINDEX_ABORTED = 4 };
 
-struct cold { /* one for each environment */
+struct cold { /* the state of the current read; each log_env has one */
     bool active;
-    enum inspect inspect;    /* 0: ordinary reads */
-    size_t peeked;           /* bytes that this call has read */
-    struct log_range needed; /* after E_COLD; without a file, log_reindex() is needed */
+    enum inspect inspect; /* the mode for file_inspect(), or 0 for ordinary reads */
+    size_t peeked;        /* bytes that this call has read */
+    /* After E_COLD: the range to bring into the page cache. If its `file` is NULL, log_reindex() is needed
+     * instead. */
+    struct log_range needed;
 };
 
 void cold_begin(struct log *log);
-/* Takes the call's result, and returns the one for its caller. With E_COLD, *needed receives the range to read. */
+/* Ends a read that cold_begin() has begun. `err` is the read's result, and the return value is the error for
+ * the read's caller. If that is E_COLD, *needed receives the file range to bring into the page cache. */
 enum err cold_end(struct log *log, enum err err, struct log_range *needed);
-/* From now on a view reads its files with file_inspect(). `peeked` counts the bytes. */
+/* Makes `view`, a task's private copy of a log (task.h), read its files with file_inspect() in the mode `how`
+ * from now on. cold.peeked counts the bytes that it reads. */
 void cold_inspect(struct log *view, enum inspect how);
 bool cold_is_active(const struct segment *s);
-/* Like file_read(). `file` is the segment's file of that kind. In a view (task.h), a few bad sectors on an otherwise working disk cause
- * no error. They are read as filler bytes, so the caller finds a wrong CRC and treats them as damage. */
+/* Like file_read(), but returns E_COLD where a serving loop would have to wait for the disk. `file` is the
+ * segment's file of that `kind`. When a background task reads (task.h), a few bad sectors on an otherwise
+ * working disk cause no error. They are read as filler bytes, so the caller finds a wrong CRC, and treats the
+ * batch as damaged. */
 enum err cold_read(struct segment *s, enum segment_file kind, struct file *file, int64_t at, void *to,
                    size_t len, size_t *got);
-/* The call is about to read so much of the .log: E_COLD asks for all of it. */
+/* Announces that the current call will read `bytes` more of the .log file. If the call then ends with E_COLD,
+ * it asks for all those bytes at once. */
 void cold_expect(struct segment *s, size_t bytes);
-/* Ends a long call with E_COLD; the next one reads the .log from `at` on. */
+/* Interrupts a long scan by returning E_COLD. The range that it asks for begins at the position `at` of the
+ * .log file, where the next call continues. */
 enum err cold_pause(struct segment *s, int64_t at);
-/* Marks the segment, and returns E_COLD. */
+/* Marks the segment so that log_reindex() will rebuild `what`, and returns E_COLD. */
 enum err cold_defer_reindex(struct segment *s, enum reindex what);
-/* Call it before `bytes` of a segment are scanned for damage. E_COLD: they are too many, and log_reindex() will find the damage. */
+/* Call it before scanning `bytes` of a segment for damage. Returns E_COLD if that is too much for a serving
+ * loop. log_reindex() will then find the damage. */
 enum err cold_check_scan(struct segment *s, int64_t bytes);

@@ -1,5 +1,6 @@
-/* What a segment remembers of its latest appends. Followers, and consumers that keep up, read exactly those batches, and find them here
- * without a system call. Pure. A zeroed struct is empty. */
+/* Remembers the offsets and file positions of a segment's latest batches. Followers, and consumers that keep
+ * up, read exactly those batches, and so find them without a system call. These functions do no I/O. A zeroed
+ * struct recent is empty. */
 #pragma once
 #include "proto/batch.h"
 
@@ -15,18 +16,19 @@ struct recent {
         uint32_t last_offset_delta;
         uint32_t len;
     } ring[RECENT_BATCHES];
-    /* All bytes from `at` on were appended at the wall time `ms` or later. The marks are at least RECENT_MS apart. */
+    /* Two samples of when bytes were appended: all bytes from the file position `at` on were appended at the
+     * wall-clock time `ms` or later. The two samples are at least RECENT_MS apart. */
     struct recent_mark {
         int64_t at;
         int64_t ms;
     } newer, older;
 };
 
-/* Adds the batch at position `at`, which directly follows the one added last. */
+/* Adds the batch at the file position `at`. The batch must directly follow the batch that was added last. */
 void recent_add(struct recent *r, int64_t base_offset, int64_t last_offset, int64_t at, size_t len,
                 int64_t now_ms);
-/* Finds the first batch whose last offset is >= `offset`, and sets base_offset, last_offset and len of *head. Returns false if that batch
- * isn't known. */
+/* Finds the first batch whose last offset is >= `offset`. Sets *at to its file position, and sets
+ * base_offset, last_offset and len of *head. Returns false if that batch isn't among the remembered ones. */
 bool recent_find(const struct recent *r, int64_t offset, int64_t *at, struct batch_view *head);
 /* True if the bytes from position `at` on are almost certainly in the page cache. */
 bool recent_is_warm(const struct recent *r, int64_t at, int64_t now_ms);

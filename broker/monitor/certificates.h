@@ -1,4 +1,4 @@
-/* When the certificates expire that a node uses for new connections. */
+/* Finds the expiry dates of the TLS certificates that a node uses for new connections, for monitoring. */
 #pragma once
 #include "base/containers/vector.h"
 #include "broker/node/node.h"
@@ -13,5 +13,6 @@ struct certificates {
     VECTOR(struct certificate_numbers) rows;
 };
 
-/* On the acceptor's loop. There is a row for each of the node's listeners that has TLS, and for each one that it only connects to. */
+/* Returns a row for each TLS listener of the node, with the expiry of its certificates. The controller
+ * listener gets a row even if this node only connects to it. Call it on the loop that accepts connections. */
 struct certificates certificates_collect(const struct node *node, struct arena *arena);

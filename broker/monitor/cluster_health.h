@@ -1,4 +1,5 @@
-/* Finds the cluster's problems in its metadata, and remembers when they began. Pure. */
+/* Finds the cluster's problems, such as fenced brokers and offline partitions, in the metadata, and remembers
+ * when each problem began. This code does no I/O. */
 #pragma once
 #include "metadata/image.h"
 
@@ -8,13 +9,17 @@ struct cluster_counts {
     int topics;
     int partitions, offline, under_replicated, moving, not_preferred;
 };
-struct cluster_counts cluster_count(const struct image *image); /* NULL: all zero */
+/* Counts the brokers, topics and partitions of `image`. All counts are zero if `image` is NULL. */
+struct cluster_counts cluster_count(const struct image *image);
 bool partition_is_moving(const struct image_partition *p);
-/* True if this process of the broker is unfenced, and its replicas are in their ISRs. Partitions without a leader don't count, because
- * they may wait for a broker that is started only after this one. Nor do replicas that a move is adding: no write needs them yet. */
+/* Returns true if the broker's process with this incarnation id is unfenced, and the broker's replicas are in
+ * their ISRs. Partitions without a leader are ignored, because they may wait for another broker that is
+ * started only after this broker. Replicas that a reassignment is adding are ignored too, because no write
+ * needs them yet. */
 bool broker_is_caught_up(const struct image *image, int32_t broker, struct uuid incarnation);
 
-/* When each problem began: wall clock in ms, 0: there is none. */
+/* struct health has the time at which each of the cluster's problems began, in ms of the wall clock. A time
+ * is 0 if that problem doesn't exist now. The struct tracks at most HEALTH_FENCED_MAX fenced brokers. */
 enum { HEALTH_FENCED_MAX = 64 };
 struct health {
     struct cluster_counts counts;

@@ -1,15 +1,18 @@
-/* Collects the metrics of this node from its loops.
+/* Collects the metrics of this node, which are spread over the node's event loops. A "collection" is one
+ * round of asking all loops. A "share" is the part of the numbers that one loop fills in.
  *
- *   monitor ──► control loop: the list of loops, the state of the quorum
- *      ├──────► the pool: the process and the space of the directories (system.h)
- *      ├──────► every loop: fills in its share, in short steps ──► merged into struct numbers
- *      └──────► serving loops and other brokers: the lag of consumer groups (group_lag.h)
+ *     monitor ──► control loop: the list of loops, the state of the quorum
+ *        ├──────► the pool: the process and the space of the directories (system.h)
+ *        ├──────► every loop: fills in its share, in short steps ──► merged into struct numbers
+ *        └──────► serving loops and other brokers: the lag of consumer groups (group_lag.h)
  *
- * Loop:   the monitor's loop; the shares are filled in on the other loops.
- * Memory: each loop writes into a share of its own. If a loop hasn't responded after COLLECT_MS, the collection ends
- *         without it, and its share is freed when it comes back. So the monitor never reads memory that a loop may
- *         still write. Requests that arrive at about the same time get the same collection.
- * Always: a step of a share takes a loop less than a millisecond, whatever the number of partitions. */
+ * Loop:   the monitor's loop. The shares are filled in on the other loops.
+ * Memory: each loop writes only into its own share. If a loop hasn't responded after COLLECT_MS, the
+ *         collection ends without that loop, and the loop's share is freed when it comes back. So the monitor
+ *         never reads memory that a loop may still write. Requests that arrive at about the same time get the
+ *         same collection.
+ * Always: one step of filling in a share takes a loop less than a millisecond, whatever the number of
+ *         partitions. */
 #pragma once
 #include "broker/monitor/numbers.h"
 #include "broker/node/node.h"
@@ -23,28 +26,31 @@ struct collection {
     struct collector *of;
     int refs;
     struct arena arena;
-    struct published *held; /* the image */
+    struct published *held; /* keeps the metadata image alive */
     struct list shares;
     int awaited;
     int64_t began_ns, ended_ns;
     struct timer deadline;
-    struct list waiting; /* struct collect_wait.link */
+    struct list waiting; /* the callers that wait for this collection, linked by collect_wait.link */
 };
 
 struct collect_wait {
     struct list link;
-    /* It is never called inside collect(), and gets a reference to `c`. */
+    /* Called when the metrics are collected, but never inside collect(). The callback gets a reference to
+     * `c`, which it must release. */
     void (*done)(struct collect_wait *w, struct collection *c);
 };
 
-/* net: the monitor's loop. slot: has the newest image; if it is NULL,
- * only the loops that never wait for a log directory are asked, which is quick. */
+/* Creates a collector on the monitor's loop `net`. `slot` has the newest metadata image. If `slot` is NULL,
+ * the collector asks only the loops that never wait for a log directory, which is quick. */
 struct collector *collector_new(struct net_loop *net, struct image_slot *slot);
 void collect(struct collector *c, struct collect_wait *w);
-/* Call it with true when too many controllers are dead to elect a leader; the metrics then show no active controller. Any loop. */
+/* Call it with true when too many controllers are dead to elect a leader. The metrics then show no active
+ * controller. Any loop may call it. */
 void collector_set_quorum_lost(struct collector *c, bool is);
 void collection_hold(struct collection *c);
 void collection_release(struct collection *c);
-/* After this call, collect() must not be called. `call` is returned when no other loop has a share any more. */
+/* Stops the collector; collect() must not be called afterwards. The message `call` is returned when no other
+ * loop is filling in numbers for the collector any more. */
 void collector_stop(struct collector *c, struct msg *call);
 void collector_drop(struct collector *c);

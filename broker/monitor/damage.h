@@ -1,5 +1,5 @@
-/* A broker's numbers about damage, for the status page and /metrics: how many replicas are being repaired, and which offsets are lost
- * because they are damaged on every replica. */
+/* A broker's numbers about damaged records, for the status page and /metrics: how many replicas are being
+ * repaired, and which offsets are lost because they are damaged on every replica. */
 #pragma once
 #include "base/mem.h"
 #include "log/damage/ranges.h"
@@ -14,16 +14,19 @@ struct lost_range {
     struct offset_range offsets;
 };
 
-/* Only the leader reports records as lost, because only it can give them up. Its damaged followers wait for that. */
+/* Sums of the damage in a broker's replicas. Only a partition's leader reports records as lost, because only
+ * the leader can skip such records for good (`weir scrub --skip`). Damaged followers wait for that, and count
+ * as in repair. */
 struct damage_numbers {
-    uint64_t found; /* since the start */
+    uint64_t found; /* how often damage was found since the node's start */
     int replicas_in_repair;
     int unverified_replicas;
     int partitions_with_loss;
-    int n_lost; /* further ranges are left out */
+    int n_lost; /* entries in `lost`; ranges beyond LOST_RANGES_MAX are left out */
     struct lost_range lost[LOST_RANGES_MAX];
 };
 
-/* On the partition's loop. `topic` must live as long as the numbers. */
+/* Adds the damage of one partition to `d`. Call it on the partition's loop. `topic` isn't copied, so it must
+ * live as long as `d`. */
 void damage_numbers_add(struct damage_numbers *d, struct slice topic, const struct partition *p);
 void damage_numbers_merge(struct damage_numbers *to, const struct damage_numbers *from);

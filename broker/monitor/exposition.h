@@ -1,6 +1,7 @@
-/* Writes the metrics of a node in Prometheus' text format, piece by piece. metrics.def lists them.
+/* Writes the metrics of a node in Prometheus' text format, piece by piece. metrics.def lists the metrics.
  * Loop:   the monitor's loop.
- * Memory: a piece at a time. The numbers must outlive the exposition. */
+ * Memory: only one piece of the text is in memory at a time. The struct numbers must outlive the struct
+ *         exposition. */
 #pragma once
 #include "broker/monitor/cluster_health.h"
 #include "broker/monitor/numbers.h"
@@ -8,7 +9,7 @@
 struct exposition {
     const struct numbers *numbers;
     struct cluster_counts cluster;
-    bool partitions; /* metrics.partitions */
+    bool partitions; /* the setting metrics.partitions: write metrics for each partition */
     int metric;      /* the row of metrics.def that comes next */
     int at;          /* the next series of that metric */
 };

@@ -1,29 +1,35 @@
-/* Says how far a consumer group is behind, whether that gets better, and why it is behind. Pure.
+/* Judges a consumer group from measurements of its lag. The "verdict" says how far the group is behind,
+ * whether that gets better, and why the group is behind. This code does no I/O.
  *
- * A group's *lag in time* is the age of the oldest record that it hasn't committed. A group is *behind* if that is at least BEHIND_MS.
+ * A group's "lag in time" is the age of the oldest record that the group hasn't committed. A group is
+ * "behind" if that age is at least BEHIND_MS.
  *
- * The broker sees only commits, and a slow consumer commits rarely: with Java's 500 records in a poll, and 200 ms for each, every 100 s. A
- * partition's *pace* is the longest of the recent times between two moves of its committed offset. A partition that is behind is *overdue*
- * when its offset has stayed for three times its pace: at least for BEHIND_MS, and at most, or if the pace is unknown, for STUCK_MS.
+ * The broker sees only commits, and a slow consumer commits rarely. For example, with Java's 500 records in a
+ * poll and 200 ms for each record, it commits every 100 s. So a partition's "pace" is the longest of the
+ * recent times between two changes of its committed offset. A partition that is behind is "overdue" when its
+ * offset hasn't changed for three times the pace. That time is at least BEHIND_MS and at most STUCK_MS. If
+ * the pace is unknown, the time is STUCK_MS.
  *
- * The first of these that applies is the *cause*:
+ * The verdict's cause is the first of these that applies:
  *
- *   rebalances        the group keeps rebalancing (services/group/rebalances.h). This one is told even if the group isn't behind yet
- *   no-members        it has no members. Consumers that choose their own partitions are never members, so they must also be stuck
- *   open-transaction  its offset has stayed for BEHIND_MS at the first record of an open transaction
- *   stuck-partition   all partitions that are behind are overdue. Or the partition of the oldest record is *passed over*: a slow consumer
- *                     reads its partitions in turns, but this one has waited for STUCK_MS and for three times the pace of each other one,
- *                     and most of the others aren't overdue
- *   too-slow          its offsets have moved twice since it fell behind
- *   undecided         none of these
+ *     rebalances        the group keeps rebalancing (services/group/rebalances.h). This is reported even if the group isn't behind yet
+ *     no-members        the group has no members. Consumers that assign partitions to themselves are never members, so their group
+ *                       gets this cause only if it is also stuck
+ *     open-transaction  the committed offset has stayed for BEHIND_MS at the first record of an open transaction
+ *     stuck-partition   all partitions that are behind are overdue. Or the consumer has passed over the partition with the oldest record:
+ *                       a slow consumer reads its partitions in turns, but this partition has waited for STUCK_MS and for three times the
+ *                       pace of each other partition, and most of the other partitions aren't overdue
+ *     too-slow          the group's offsets have changed twice since the group fell behind
+ *     undecided         none of these
  *
- * The speed of a group is measured from one move of its offsets to a later one.
+ * The speed of a group is measured from one change of its offsets to a later change.
  *
- * A group has *lost* the records between its committed offset and the start of the log. That counts from the second measurement on, because
- * Kafka Streams deletes records just after it has committed them, perhaps in the middle of a measurement.
+ * A group has "lost" the records between its committed offset and the start of the log. A loss is reported
+ * only from the second measurement that shows it, because Kafka Streams deletes records just after committing
+ * them, perhaps in the middle of a measurement.
  *
- * A topic to which no member subscribes any more doesn't count. If a partition can't be measured, a group that isn't behind elsewhere has an
- * unknown lag.
+ * A topic to which no member subscribes any more doesn't count. If a partition can't be measured, and the
+ * group isn't behind in another partition, the group's lag is unknown.
  *
  * Memory: from the arena. All times are those of the wall clock, as in commits. */
 #pragma once
@@ -34,52 +40,61 @@ struct partition_offset;
 struct record_age;
 
 enum { STUCK_MS = 600000, LAG_SAMPLES = 5 };
-/* For so long, `weir status` warns of a group that has lost records and has no members. After that the group counts as abandoned. */
+/* For this long, `weir status` warns of a group without members whose unread records have been deleted. After
+ * that time, the group counts as abandoned. */
 enum { LOSS_WARNING_MS = 3600000 };
 
 /* One measurement of a group, over all its topics. */
 struct lag_sample {
     int64_t at_ms;
-    int64_t age_ms;          /* -1: unknown */
-    int64_t moved_ms;        /* when a committed offset has last changed */
-    uint64_t committed, end; /* sums of offsets; they may wrap */
+    int64_t age_ms;   /* age of the oldest uncommitted record; -1 if unknown */
+    int64_t moved_ms; /* when a committed offset has last changed */
+    /* The sums of the committed offsets and of the end offsets; they may wrap around. */
+    uint64_t committed, end;
     int32_t partitions;
 };
 
-/* The speed of a group since it fell behind. */
+/* How fast a group has been reading since it fell behind, and how fast its topics have been written. */
 struct lag_speed {
-    /* The ends of the span that is being measured. Each is the first sample after a move. */
+    /* The two ends of the time span that is being measured. Each end is the first sample after a change of
+     * the committed offsets. */
     struct lag_sample first, last;
-    int64_t longest_pause_ms; /* between two moves in that span */
+    int64_t longest_pause_ms; /* the longest time between two changes of the committed offsets in the span */
     bool has_moved_twice;
     bool is_known;
-    double read, written; /* records in a second, in the last span that was long enough */
+    /* Records per second that the group read and that producers wrote, in the last span that was long
+     * enough. */
+    double read, written;
 };
 
 struct lag_verdict {
     struct GroupLagResponse_Group row;
-    const char *keeps_rebalancing; /* the reason; NULL: it doesn't */
-    /* For `weir status`: row.retention_used or RETENTION_EXCEEDED. 0: there is nothing to warn of. */
+    const char *keeps_rebalancing; /* why the group keeps rebalancing; NULL if it doesn't */
+    /* For `weir status`: how near retention is to deleting the group's unread records. This is
+     * row.retention_used, or RETENTION_EXCEEDED if such records are deleted already, or 0 if there is nothing
+     * to warn of. */
     int16_t retention_warning;
     struct new_loss {
-        /* "lost 500 unread records of orders-0". NULL unless this verdict is the first that has the loss. */
+        /* A text such as "lost 500 unread records of orders-0". NULL unless this verdict is the first that
+         * reports the loss. */
         const char *text;
         struct slice topic;
     } new_loss;
-    /* For the next verdict. */
+    /* The remaining fields are state for the group's next verdict. */
     struct lag_sample samples[LAG_SAMPLES]; /* the newest first */
     int n_samples;
     struct lag_speed speed;
-    int32_t n_behind;      /* partitions */
-    int64_t due_ms;        /* until then, the group isn't stuck as a whole */
-    int64_t lost_since_ms; /* 0: no offset is before the start of its log */
+    int32_t n_behind;      /* partitions in which the group is behind */
+    int64_t due_ms;        /* before this time, the group doesn't count as stuck in all its partitions */
+    int64_t lost_since_ms; /* since when a committed offset is before the start of its log; 0 if none is */
     bool has_told_loss;
 };
 
-/* Adds a partition in which the group has records left to read. age: of the first of them; NULL: unknown. */
+/* Adds to `g` a partition in which the group has records left to read. `age` is the age of the first unread
+ * record, or NULL if that is unknown. */
 void lag_add_partition(struct group_numbers *g, const struct partition_offset *c,
                        const struct record_age *age, int64_t now_ms);
-/* before: the group's last verdict, or NULL. */
+/* Returns the group's verdict from a new measurement. `before` is the group's previous verdict, or NULL. */
 struct lag_verdict lag_judge(struct arena *a, const struct group_activity *group,
                              const struct group_numbers *topics, const struct lag_verdict *before,
                              int64_t now_ms);

@@ -1,5 +1,6 @@
-/* What a node reports about itself, as the response to NodeStatus: to `weir status`, and to the status pages of all nodes, its own
- * included. view.h reads it. */
+/* Builds the response to NodeStatus, a request of weir's own in which a node reports about itself. The
+ * reports go to `weir status`, and to the status pages of all nodes, this node's included. cluster/view.h
+ * reads the reports. */
 #pragma once
 #include "broker/monitor/collect.h"
 #include "broker/monitor/group_details.h"
@@ -8,21 +9,24 @@
 struct node_report {
     const struct NodeStatusRequest *in;
     struct NodeStatusResponse out;
-    struct arena arena; /* has all that `out` points to. One loop at a time uses it */
+    struct arena arena; /* has all that `out` points to; only one loop at a time may use it */
     /* for node_report_add_numbers() */
     void (*done)(struct node_report *r);
     void *arg;
-    int *group_reads; /* counts the reads of groups that are in progress, for all reports */
+    /* A counter that all reports share: how many reads of a group's details are in progress. */
+    int *group_reads;
     const struct numbers *numbers;
     const struct net_loop *net;
     struct group_details group;
 };
 
 void node_report_init(struct node_report *r, struct heap *heap, const struct NodeStatusRequest *in);
-/* Adds the brief part, but for the lagging groups (lag_watch.h). On the control loop. */
+/* Adds the fields of a brief report, which is what `weir status` asks for, except the lagging groups
+ * (lag_watch.h). Call it on the control loop. */
 void node_report_add_health(struct node_report *r, const struct node *node);
-/* Adds everything but the lagging groups, and calls r->done, perhaps inside this call. On the monitor's loop `net`.
- * `n` is lent until then. */
+/* Adds the node's numbers `n` to the report, except the lagging groups. Then calls r->done, perhaps inside
+ * this call. `n` must stay valid until then. Call it on the monitor's loop, which is `net`. */
 void node_report_add_numbers(struct node_report *r, struct net_loop *net, const struct numbers *n);
-/* On the control loop. Kafka's log names no voters at kraft.version 0; then they are those of controller.quorum.voters. */
+/* Returns this node's view of the controller quorum. Call it on the control loop. At kraft.version 0, Kafka's
+ * metadata log names no voters, so the voters are then taken from controller.quorum.voters. */
 struct quorum_view node_report_quorum(const struct node *node);

@@ -1,5 +1,6 @@
-/* The numbers of one node at one moment, collected from its loops. metrics.def turns them into metrics, and
- * status.c into the status page. Memory: all of it, names included, belongs to the collection (collect.h). */
+/* All monitoring numbers of one node at one moment, collected from the node's loops. metrics.def turns the
+ * numbers into metrics, and status.c turns them into the status page.
+ * Memory: everything here, names included, belongs to the struct collection (collect.h). */
 #pragma once
 #include "broker/control/registration/health_reports.h"
 #include "broker/monitor/backlog.h"
@@ -14,38 +15,39 @@
 #include "proto/schema/BalancerStatus.h"
 #include "quorum/quorum.h"
 
-/* A replica of this broker. */
+/* The numbers of one replica on this broker. */
 struct partition_numbers {
     struct slice topic;
     int32_t index;
     bool leads;  /* this broker leads the partition; only then the next four fields are set */
     uint8_t isr; /* how many replicas are in sync */
-    uint8_t n;   /* replicas */
+    uint8_t n;   /* how many replicas the partition has */
     uint8_t min; /* min.insync.replicas, at most n */
-    int64_t lag; /* records that the slowest follower lacks. One that hasn't fetched yet lacks all of them */
-    int64_t start; /* offsets */
+    /* Records that the slowest follower lacks; a follower that hasn't fetched yet lacks all records. */
+    int64_t lag;
+    int64_t start; /* the log's start offset; the next two fields are offsets too */
     int64_t hw;
     int64_t end;
     int64_t size; /* bytes on disk */
     uint64_t received_bytes;
     uint64_t received_records;
-    int32_t next; /* index of the topic's next partition; -1: none */
+    int32_t next; /* index in numbers.partitions of the topic's next partition; -1 after the last */
 };
 
-/* The partitions of a topic that have replicas here. */
+/* The sums over those partitions of a topic that have a replica on this broker. */
 struct topic_numbers {
     struct slice name;
     struct uuid id;
-    int32_t first; /* index of a partition */
+    int32_t first; /* index in numbers.partitions of the topic's first partition */
     int32_t replicas;
     int32_t led;
-    int32_t under_replicated; /* of those led */
+    int32_t under_replicated; /* under-replicated partitions among those that this broker leads */
     int64_t size;
-    int64_t lag; /* of the partition whose follower lags most */
+    int64_t lag; /* the largest lag of a follower in any of the topic's partitions, in records */
     uint64_t received_bytes;
     uint64_t received_records;
-    uint64_t read_bytes;       /* by consumers */
-    uint64_t replicated_bytes; /* by followers */
+    uint64_t read_bytes;       /* bytes that consumers have read */
+    uint64_t replicated_bytes; /* bytes that followers have read */
 };
 
 /* The lag of one follower, over all partitions that this broker leads. */
@@ -53,8 +55,8 @@ struct follower_numbers {
     int32_t broker;
     int32_t partitions;
     int32_t out_of_sync;
-    int64_t lag;     /* the sum, in records */
-    int64_t max_lag; /* of one partition */
+    int64_t lag;     /* the sum over the partitions, in records */
+    int64_t max_lag; /* the largest lag in one partition */
 };
 
 struct dir_numbers {
@@ -69,12 +71,12 @@ struct loop_numbers {
     char name[24];
     bool late;          /* the loop hasn't reported its numbers in time */
     int64_t waited_ns;  /* how long a message waited before it ran */
-    double cpu_seconds; /* negative: not known */
+    double cpu_seconds; /* negative if not known */
 };
 
 struct process_numbers {
     double cpu_seconds;
-    double start_time; /* seconds since 1970; 0: not known */
+    double start_time; /* seconds since 1970; 0 if not known */
     int64_t resident_bytes;
     int64_t virtual_bytes;
     int files;
@@ -86,49 +88,57 @@ struct event_numbers {
     uint64_t n;
 };
 
-/* A group is behind in a partition if the first record that it hasn't committed is at least so old. */
+/* A group is "behind" in a partition if the first record that the group hasn't committed is at least this
+ * old. */
 enum { BEHIND_MS = 30000 };
 
-/* Records that a group hasn't read yet. */
+/* The lag of one group in one topic: the records that the group hasn't read yet. */
 struct group_numbers {
     struct slice group;
     struct slice topic;
-    struct slice state; /* of the group: Stable, Empty … */
-    int32_t partitions; /* with committed offsets */
+    struct slice state; /* the group's state, such as Stable or Empty */
+    int32_t partitions; /* the topic's partitions for which the group has committed offsets */
     int64_t lag;
-    uint64_t end; /* the sum of the end offsets of these partitions; it may wrap */
-    /* The rest isn't set for share groups. */
+    uint64_t end; /* the sum of the end offsets of those partitions; it may wrap around */
+    /* The remaining fields aren't set for share groups. */
     struct oldest_record {
-        int64_t age_ms; /* 0: no record is known to wait */
+        int64_t age_ms; /* age of the oldest uncommitted record; 0 if no such record is known */
         int32_t partition;
         int64_t offset;
-        int64_t
-            unmoved_ms;   /* for how long the committed offset has stayed there while the record has waited */
-        bool is_unstable; /* the record begins an open transaction */
+        int64_t unmoved_ms; /* how long the committed offset has stayed unchanged while this record existed */
+        bool is_unstable;   /* the record begins an open transaction */
     } oldest;
-    bool has_unknown_age; /* in some partition, so an older record may wait */
-    bool is_left_over;    /* the group has members, and none of them subscribes to the topic any more */
-    int64_t moved_ms;     /* wall clock: when a committed offset has last changed */
-    /* Records that were deleted before the group committed them. */
+    /* The age is unknown in some partition, so a record older than `oldest` may be unread. */
+    bool has_unknown_age;
+    bool is_left_over; /* the group has members, and none of them subscribes to the topic any more */
+    int64_t moved_ms;  /* wall clock: when a committed offset has last changed */
+    /* Records that were deleted from the log before the group had committed them. */
     struct lost_records {
         int64_t n;
         int32_t partitions, first_partition;
     } lost;
-    /* Of the partitions in which the group is behind. lag_verdict.h defines the words. */
+    /* A summary of the partitions in which the group is behind. A partition's "pace" is the longest recent
+     * time between two changes of its committed offset. The partition is "overdue" when its offset has stayed
+     * unchanged for several times that long (lag_verdict.h). */
     struct partitions_behind {
         int32_t n, n_overdue;
-        int64_t due_ms;         /* wall clock: when all of them are overdue */
-        int64_t pace_ms;        /* the longest */
-        int16_t retention_used; /* the highest, in thousandths (log/retention.h) */
+        /* Wall clock: when all these partitions are overdue, unless their offsets change. */
+        int64_t due_ms;
+        int64_t pace_ms; /* the longest pace of these partitions */
+        /* How near retention is to deleting unread records, in thousandths, in the worst partition
+         * (log/retention.h). */
+        int16_t retention_used;
     } behind;
 };
 
 /* A group of any type that this broker coordinates. */
 struct group_activity {
     struct slice group;
-    int first_topic, n_topics; /* its rows in numbers.groups */
-    bool lacks_topic;          /* no leader of some topic has responded, so that topic has no row */
-    int32_t members;           /* these four are as in struct walked_group */
+    int first_topic, n_topics; /* the group's rows in numbers.groups, one for each topic */
+    /* For some topic no partition leader has responded, so that topic has no row. */
+    bool lacks_topic;
+    /* This field and the next three are copied from struct walked_group (services/group/group.h). */
+    int32_t members;
     bool chooses_partitions;
     uint64_t rebalances;
     const char *keeps_rebalancing;
@@ -139,13 +149,13 @@ struct delivery_numbers {
     struct slice group;
     struct slice topic;
     struct share_counts counts;
-    int64_t stuck;      /* dead letters that wait because a write has failed */
-    enum err stuck_err; /* why */
+    int64_t stuck;      /* dead letters that are still waiting to be written, because a write has failed */
+    enum err stuck_err; /* the error of that write */
 };
 
-/* In both lists, the rows of a group are adjacent. */
+/* The numbers of share groups. In both lists, the rows of one group are adjacent. */
 struct share_group_numbers {
-    VECTOR(struct group_numbers) lags; /* of the groups that this broker coordinates */
+    VECTOR(struct group_numbers) lags; /* the lag of the share groups that this broker coordinates */
     VECTOR(struct delivery_numbers) deliveries;
 };
 
@@ -154,24 +164,27 @@ enum { LOOPS_MAX = 256, FOLLOWERS_MAX = 128, DIRS_MAX = 65, EVENTS_MAX = 256 };
 struct numbers {
     int32_t node_id;
     const char *cluster_id;
-    const struct image *image;   /* NULL: the metadata isn't loaded yet */
-    bool serves;                 /* it is a broker */
-    const struct config *config; /* the settings under that image */
+    const struct image *image;   /* NULL if the metadata isn't loaded yet */
+    bool serves;                 /* the node is a broker */
+    const struct config *config; /* the settings in force with `image` */
     struct quorum_view quorum;
-    bool lacks_quorum;    /* see control_lacks_quorum() */
-    bool vote_is_settled; /* false: control_lacks_vote(), or the control loop is late */
+    /* The node has known no active controller for a while; see control_lacks_quorum(). */
+    bool lacks_quorum;
+    /* False if the node should vote but doesn't (control_lacks_vote()), or if the control loop didn't respond
+     * in time. */
+    bool vote_is_settled;
     int64_t wall_ms;
     struct process_numbers process;
     size_t heap_bytes;
     struct state_use state[STORED_KINDS];
-    size_t request_bytes; /* of requests and long responses in progress */
+    size_t request_bytes; /* memory of the requests and long responses in progress */
     int64_t collected_ns; /* how long it took to collect all this */
 
     struct loop_numbers loops[LOOPS_MAX];
     int n_loops;
     struct dir_numbers dirs[DIRS_MAX];
     int n_dirs;
-    struct dir_syncs *syncs; /* as `dirs` */
+    struct dir_syncs *syncs; /* the sync statistics of each directory, in the order of `dirs` */
     struct certificates certificates;
     struct event_numbers events[EVENTS_MAX];
     int n_events;
@@ -194,17 +207,20 @@ struct numbers {
     int n_topics;
     struct follower_numbers followers[FOLLOWERS_MAX];
     int n_followers;
-    uint64_t replicated_bytes; /* copied from leaders */
+    uint64_t replicated_bytes; /* bytes that this broker has copied from leaders */
     uint64_t scrubbed_bytes;
-    int64_t scrub_completed_ms; /* of the loop whose last pass is oldest; 0: one has completed none */
+    /* When the last scrub finished, on the loop where that is longest ago; 0 if some loop has finished
+     * none. */
+    int64_t scrub_completed_ms;
     int led, under_replicated, under_min_isr, at_min_isr;
     struct damage_numbers damage;
     struct backlog_numbers backlog;
     int64_t set_aside_bytes, set_aside_committed_bytes;
     struct health_summary health;
-    struct slice balancer_report;          /* balancer_report.h; empty: the control loop is late */
-    const struct BalancerStatus *balancer; /* the same, decoded; may be NULL */
-    const struct bucket_numbers *bucket;   /* NULL: it has none */
+    /* An encoded BalancerStatus (balancer_report.h); empty if the control loop didn't respond in time. */
+    struct slice balancer_report;
+    const struct BalancerStatus *balancer; /* balancer_report, decoded; may be NULL */
+    const struct bucket_numbers *bucket;   /* NULL if the node has no bucket */
 
     struct group_numbers *groups;
     int n_groups;
@@ -213,7 +229,7 @@ struct numbers {
     struct share_group_numbers share_groups;
 };
 
-/* Metadata records that voter `i` hasn't stored, as the active controller knows it. */
+/* Returns how many metadata records voter `i` has yet to store, as far as the active controller knows. */
 static inline int64_t voter_lag(const struct numbers *n, int i)
 {
     const struct quorum_view *q = &n->quorum;

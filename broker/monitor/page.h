@@ -1,4 +1,5 @@
-/* The status page: page.html and page.js, as they are in this folder, and the files that it shares with `weir ui`. */
+/* Serves the static files of the status page: page.html and page.js of this folder, unchanged, and the files
+ * that the page shares with `weir ui`. */
 #pragma once
 
 struct http_request;

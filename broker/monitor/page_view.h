@@ -1,5 +1,6 @@
-/* Builds the view that the status page diagnoses, from this node's metadata and the reports of all nodes. Pure.
- * Memory: from the arena; the view also points into the image and the reports. */
+/* Builds the struct view (cluster/view.h) in which the status page looks for the cluster's problems. The
+ * inputs are this node's metadata and the NodeStatus responses of all nodes. This code does no I/O.
+ * Memory: from the arena. The view also points into the metadata image and the responses. */
 #pragma once
 #include "broker/monitor/numbers.h"
 #include "cluster/view.h"
@@ -8,14 +9,17 @@
 /* A node's response to NodeStatus. */
 struct node_response {
     int32_t node;
-    enum err err;                            /* E_OK: a response came */
+    enum err err;                            /* E_OK if a response came */
     const struct NodeStatusResponse *status; /* NULL unless a response came */
 };
 
-/* Returns why the response has no numbers. NULL: it has them. */
+/* Returns a text that says why the node's response has no numbers. Returns NULL if the response has
+ * numbers. */
 const char *node_response_error(const struct node_response *r);
-/* n->image must be set. Partitions that are as they should be are left out, so that a large and healthy cluster costs little. */
+/* Builds the view of the cluster. n->image must be set. Healthy partitions are left out of the view, so that
+ * a large and healthy cluster costs little. */
 struct view page_view(struct arena *a, const struct numbers *n, const struct node_response *nodes,
                       int n_nodes);
-/* Returns the flags with which a command reaches the cluster, for diagnose(). */
+/* Returns the command-line flags with which a `weir` command connects to this cluster. diagnose() puts the
+ * flags into the commands that it suggests. */
 const char *page_connection_flags(struct arena *a, const struct numbers *n, const struct view *v);

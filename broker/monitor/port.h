@@ -1,14 +1,16 @@
-/* The HTTP server on metrics.listener, and who may use its routes. It checks the host name, and with a login also the password and the ACLs.
- * Loop: that of `net`. port_init() runs on the control loop. */
+/* The HTTP server on metrics.listener, and its access control. The server checks each request's host name. If
+ * the port requires a login, the server also checks the password and the ACLs.
+ * Loop: the loop of `net`, but port_init() runs on the control loop. */
 #pragma once
 #include "broker/request/http_port.h"
 
 enum { PORT_CONNS_MAX = 32, PORT_HEAD_MAX = 8192 };
 
-/* The `data` of each route is one of these. */
+/* The access rules that a route can have. The `data` of each route points to one of these. */
 extern const struct port_access for_page, for_metrics, for_everybody;
 
 void port_init(struct http_port *p, struct net_loop *net, const char *host, const struct addr *at,
                struct listener_security *security, const struct http_route *routes);
-/* Responds with 503 if many requests wait already, so that connections are left for health checks. */
+/* If many requests are waiting already, responds with 503 and returns true. That leaves connections free for
+ * health checks. */
 bool port_refuse_if_busy(struct http_request *r);

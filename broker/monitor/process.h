@@ -1,5 +1,5 @@
 /* Reads this process's processor time, memory and open files from /proc.
- * Loop: the pool, because a process with many open files takes long. */
+ * Loop: the thread pool, because reading takes long if the process has many open files. */
 #pragma once
 #include "base/io.h"
 #include "broker/monitor/numbers.h"
@@ -8,7 +8,7 @@ enum { THREADS_MAX = LOOPS_MAX };
 
 struct process_reading {
     struct process_numbers process;
-    /* Threads with the same name, which are those of the pool, share a row. */
+    /* The CPU time of each thread. Threads with the same name, which are the pool's threads, share a row. */
     struct thread_reading {
         char name[24];
         double cpu_seconds;

@@ -1,11 +1,13 @@
-/* Assignors decide which member of a group consumes which partitions. The coordinator uses them for groups of
- * the new protocol.
- * Memory: all that a task names is lent; results come from its arena. */
+/* Assignors decide which member of a group consumes which partitions. The coordinator runs them for consumer
+ * groups (KIP-848) and share groups.
+ * Memory: an assignor doesn't keep or free anything that its struct assignor_task points to. The results come
+ *         from the task's arena. */
 #pragma once
 #include "base/mem.h"
 #include "proto/uuid.h"
 
-/* Assigned partitions are sorted by topic id and index, without duplicates or negative indices. Some of them may not exist. */
+/* One partition in a member's assignment. An assignment is sorted by topic id and partition, and has no
+ * duplicates or negative partitions. Some of its partitions may not exist. */
 struct assigned {
     struct uuid topic_id;
     int32_t partition;
@@ -24,8 +26,9 @@ struct assignor_topic {
 
 struct assignor_member {
     struct slice id;
-    struct slice instance_id; /* null: a dynamic member */
-    const int32_t *topics;    /* topics that it subscribes to: indices in assignor_task.topics, ascending */
+    struct slice instance_id; /* group.instance.id; null for a dynamic member */
+    /* The topics that the member subscribes to, as ascending indices into assignor_task.topics. */
+    const int32_t *topics;
     int32_t topics_n;
     struct assignment before;
     struct assignment after; /* the result */
@@ -41,10 +44,11 @@ struct assignor_task {
 
 /* Kafka's range assignor: each topic is split into ranges, one for each member, and the first members get the longer ones. */
 void assign_range(struct assignor_task *t);
-/* Like Kafka's uniform assignor: members keep as many of their partitions as possible, and no member has two
- * more than another that could take one of them. */
+/* Like Kafka's uniform assignor. Members keep as many of their partitions as possible. No member has two
+ * partitions more than another member that could take one of them. */
 void assign_uniform(struct assignor_task *t);
-/* For share groups: balanced and sticky, too, but it may give a partition to several members. It assigns only those in `ready`. */
+/* The assignor of share groups. It balances the load and keeps existing assignments, as assign_uniform()
+ * does, but may give one partition to several members. It assigns only the partitions in `ready`. */
 void assign_simple(struct assignor_task *t, struct assignment ready);
 
 int assigned_cmp(const struct assigned *a, const struct assigned *b);

@@ -1,13 +1,16 @@
-/* The groups of one partition of __consumer_offsets: members, generations, committed offsets. A pure core: step/step.h says how it
- * is driven. group/group_coordinator.c has its row in the table of coordinators; the functions in that row take their
+/* The logic of the group coordinator, for one partition of __consumer_offsets: the groups' members,
+ * generations and committed offsets. This "core" does no I/O, and works in "steps": step/step.h says how it
+ * is driven. group_coordinator.c lists its functions in a struct coordinator_kind; those functions take their
  * struct groups as `void *core`.
  *
- * Memory: a request that would add to a group is refused with COORDINATOR_NOT_AVAILABLE unless base/fairness/growth.h allows it. The limit
- *         applies to the whole heap of groups_new(), which other partitions may share. Each group is charged to its owner (step/owner.h).
- * Always: 1. What is stored changes only by records: groups_appended() applies the records of a step, groups_replay() those
- *            of the log, and both by the same code.
- *         2. A classic group that is Stable has a leader among its members, a protocol that all members know, and its
- *            generation with all assignments is in the log.
+ * Memory: a request that would add to a group is refused with COORDINATOR_NOT_AVAILABLE unless
+ *         base/fairness/growth.h allows the growth. The limit applies to the whole heap of groups_new(),
+ *         which other partitions may share. Each group counts in the account of the user who owns it
+ *         (step/owner.h).
+ * Always: 1. The stored state changes only by records. groups_appended() applies the records of a step, and
+ *            groups_replay() the records of the log, both by the same code.
+ *         2. A classic group that is Stable has a leader among its members, and a protocol that all members
+ *            know. The group's generation, with all assignments, is in the log.
  *         3. The generation never decreases, not even after a coordinator failover.
  *         4. groups_due() is never later than the first deadline. */
 #pragma once
@@ -21,7 +24,8 @@ struct image;
 /* The protocols in which the coordinator computes the assignments. */
 enum group_protocol { PROTOCOL_CONSUMER, PROTOCOL_SHARE, PROTOCOL_STREAMS, GROUP_PROTOCOLS };
 
-/* Each of them has these settings. A group may have its own: consumer.session.timeout.ms and so on. */
+/* The timing settings that consumer, share and streams groups each have. PROTOCOL stands for one of those
+ * three words. A single group may override the settings, with consumer.session.timeout.ms and so on. */
 struct group_timing {
     int32_t session_timeout_ms;     /* group.PROTOCOL.session.timeout.ms */
     int32_t heartbeat_interval_ms;  /* group.PROTOCOL.heartbeat.interval.ms */
@@ -45,103 +49,120 @@ struct group_config {
     int64_t offsets_retention_ms;       /* offsets.retention.minutes */
     int64_t offsets_retention_check_ms; /* offsets.retention.check.interval.ms */
     size_t new_id_max_bytes;            /* max.new.id.bytes */
-    size_t request_max;                 /* the memory of one request; 0: no limit */
-    struct accounts *accounts;          /* of the owners (step/owner.h) */
-    size_t memory_max;                  /* for the heap of groups_new(); 0: no limit */
+    size_t request_max;                 /* the memory limit of one request; 0 for no limit */
+    struct accounts *accounts;          /* the accounts of the users who own groups (step/owner.h) */
+    size_t memory_max;                  /* the limit on the heap of groups_new(); 0 for no limit */
     int32_t record_max_bytes;           /* max.message.bytes of __consumer_offsets */
     struct group_timing timing[GROUP_PROTOCOLS];
     int32_t share_max_size; /* group.share.max.size */
 
-    /* The new protocol. */
+    /* Settings of the consumer protocol (KIP-848). */
     int32_t consumer_max_size;          /* group.consumer.max.size */
     struct slice consumer_assignors[2]; /* group.consumer.assignors: range, uniform; in the order given */
-    bool upgrade, downgrade;            /* group.consumer.migration.policy; bidirectional: both */
-    int64_t regex_refresh_ms;           /* group.consumer.regex.refresh.interval.ms */
-    /* Finds the topics whose whole name matches a regular expression and that the client of `by` may describe. `topics` is allocated
-     * from `a`. With image == NULL it only validates the expression. Returns E_INVALID_REGULAR_EXPRESSION if the expression is invalid
-     * or matching takes too long, and E_PENDING if the result isn't ready; a later heartbeat tries again. NULL: regular expressions aren't
-     * supported. */
+    /* Which conversions group.consumer.migration.policy allows; "bidirectional" sets both. */
+    bool upgrade, downgrade;
+    int64_t regex_refresh_ms; /* group.consumer.regex.refresh.interval.ms */
+    /* Finds the topics whose whole name matches a regular expression, and that the client of the request `by`
+     * may describe. `topics` is allocated from `a`. With image == NULL, only validates the expression.
+     * Returns E_INVALID_REGULAR_EXPRESSION if the expression is invalid or matching takes too long. Returns
+     * E_PENDING if the result isn't ready; a later heartbeat then tries again. If this pointer is NULL,
+     * regular expressions aren't supported. */
     enum err (*topics_matching)(void *arg, const struct image *image, struct slice regex,
                                 const struct step_request *by, struct arena *a, struct slice **topics,
                                 int32_t *n);
-    /* Overrides the broker's settings in `timing` with those of one group. NULL: there are no per-group settings. */
+    /* Overrides the broker's settings in `timing` with the settings of one group. If this pointer is NULL,
+     * groups have no settings of their own. */
     void (*timing_of)(void *arg, enum group_protocol protocol, struct slice group,
                       struct group_timing *timing);
 
     int32_t streams_max_size; /* group.streams.max.size */
-    /* The result may point into `a`. NULL: all settings are zero. */
+    /* Returns the settings of one streams group, which may point into `a`. If this pointer is NULL, all those
+     * settings are zero. */
     struct streams_settings (*streams_settings_of)(void *arg, struct slice group, struct arena *a);
     void *arg;
 };
 
-/* `in` and `out` of a struct step_request are the generated structs of its `api`:
+/* The types of `in` and `out` in a struct step_request for the group coordinator. They are the generated
+ * structs of the request's `api`:
  *
- *   JoinGroup SyncGroup Heartbeat LeaveGroup OffsetDelete    as the client sent it
- *   OffsetCommit    topics have their name, also where the client sent an id; topic_id is stored if it isn't zero
- *   TxnOffsetCommit as an OffsetCommit with a `producer`, of version 8, or of version 9 if its own is 6 or more
- *   OffsetFetch     always in the form of version 8 and later (`groups`), whatever `version` says; names as above
- *   DeleteGroups    exactly one group
- *   DescribeGroups  only the groups of this partition; the response has them in the same order
- *   ListGroups      the response has the groups of this partition; the handler joins the partitions' responses
- *   ConsumerGroupHeartbeat    as the client sent it; topics that it may not describe are refused before
- *   ConsumerGroupDescribe     only the groups of this partition; the response has them in the same order
- *   StreamsGroupHeartbeat     as ConsumerGroupHeartbeat, but `out` is the struct of streams_heartbeat.h
- *   StreamsGroupDescribe      `in` is one group's id, a struct slice; `out` is its DescribedGroup, without the id
- *   ShareGroupHeartbeat       like ConsumerGroupHeartbeat
- *   ShareGroupDescribe        `in` is the id of one group, a struct slice; `out` is its entry in the response
- *   DescribeShareGroupOffsets the same; the entry gets the initialized partitions, without their offsets
- *   AlterShareGroupOffsets DeleteShareGroupOffsets    `out` has an entry for each of `in`; those with an error are skipped
+ *     JoinGroup SyncGroup Heartbeat LeaveGroup OffsetDelete    as the client sent it
+ *     OffsetCommit    topics have their name, also where the client sent an id; topic_id is stored if it isn't zero
+ *     TxnOffsetCommit comes as an OffsetCommit with a `producer`: of version 9 if the client's version is 6 or more, else of version 8
+ *     OffsetFetch     always in the form of version 8 and later (`groups`), whatever `version` says; topics have their name
+ *     DeleteGroups    exactly one group
+ *     DescribeGroups  only the groups of this partition; the response has them in the same order
+ *     ListGroups      the response has the groups of this partition; the handler joins the partitions' responses
+ *     ConsumerGroupHeartbeat    as the client sent it; the handler has already refused topics that the client may not describe
+ *     ConsumerGroupDescribe     only the groups of this partition; the response has them in the same order
+ *     StreamsGroupHeartbeat     as ConsumerGroupHeartbeat, but `out` is the struct of streams_heartbeat.h
+ *     StreamsGroupDescribe      `in` is one group's id, a struct slice; `out` is the group's DescribedGroup, without the id
+ *     ShareGroupHeartbeat       as ConsumerGroupHeartbeat
+ *     ShareGroupDescribe        `in` is one group's id, a struct slice; `out` is the group's entry in the response
+ *     DescribeShareGroupOffsets as ShareGroupDescribe; the entry gets the initialized partitions, without their offsets
+ *     AlterShareGroupOffsets DeleteShareGroupOffsets    `out` has an entry for each entry of `in`; entries with an error are skipped
  *
- * LeaveGroup of version 0-2 may come as it is. The handler leaves out topics that don't exist or that the
- * client may not see, and groups that the client may not use. It adds their errors to the response.
- * `in` and `client_id` are read during groups_request() only, but `out` may point into `in`. The allowance of the request's arena
- * also limits its records. */
+ * A LeaveGroup of version 0-2 needs no conversion. The handler leaves out topics that don't exist or that the
+ * client may not see, and groups that the client may not use. The handler itself adds the errors for those
+ * topics and groups to the response.
+ *
+ * `in` and `client_id` are read during groups_request() only, but `out` may point into `in`. The memory limit
+ * of the request's arena also limits the request's records. */
 
-/* Puts an error of the coordinator (COORDINATOR_LOAD_IN_PROGRESS, NOT_COORDINATOR, COORDINATOR_NOT_AVAILABLE
- * …) into the response, where Kafka has it for that API: at the top, or for each group, topic, partition or
- * member. Overwrites `out`. */
+/* Puts an error of the coordinator, such as COORDINATOR_LOAD_IN_PROGRESS or NOT_COORDINATOR, into the
+ * response where Kafka puts it for that API: at the top level, or for each group, topic, partition or member.
+ * Overwrites `out`. */
 void group_refuse(struct step_request *r, enum err err);
-/* Returns an equivalent ListGroups request with short filters, because each group is compared with each entry. Any loop. */
+/* Returns an equivalent ListGroups request whose lists of filters are short. That bounds the work, because
+ * each group is compared with each filter. Any loop may call it. */
 const struct ListGroupsRequest *groups_list_prepare(const struct ListGroupsRequest *in, struct arena *a);
 
-/* `seed` is for hash maps. Settings may change later. */
+/* Creates the empty state of one partition's groups. `seed` is for hash maps. groups_configure() can change
+ * the settings later. */
 struct groups *groups_new(struct heap *heap, uint64_t seed, const struct group_config *config);
 void groups_configure(struct groups *gs, const struct group_config *config);
-/* Sets the metadata image in which topics are looked up. It must stay valid until the next call has returned. Call it once before
- * groups_loaded(). Groups of the new protocol notice changed topics at their next heartbeat. */
+/* Sets the metadata image in which topics are looked up. The image must stay valid until the next call of
+ * this function has returned. Call it at least once before groups_loaded(). Groups whose assignments the
+ * coordinator computes notice changed topics at their next heartbeat. */
 void groups_adopt_image(struct groups *gs, const struct image *image);
-/* For a partition that this broker doesn't lead any more, or when the broker stops: refuses the waiting
- * requests with `err` in fx->responses, and frees all state. */
+/* Refuses the waiting requests with `err`, in fx->responses, and frees all state. Call it when this broker no
+ * longer leads the partition, or stops. */
 void groups_close(void *core, enum err err, struct step_effects *fx);
 
-/* Loads the partition: call it for each record in order, then groups_loaded(), which restarts the members'
- * session timeouts. Until then the caller refuses every request. A null value is a tombstone. Records of kinds
- * that weir doesn't know are skipped. Any error means that the record can't be read; nothing of it was applied
- * and loading may go on. */
+/* To load the partition, call this for each record in order, and then call groups_loaded(), which restarts
+ * the members' session timeouts. Until then, the caller must refuse every request. A null value is a
+ * tombstone. Records of kinds that weir doesn't know are skipped. An error means that the record can't be
+ * read: nothing of the record was applied, and loading may go on. */
 enum err groups_replay(void *core, struct slice key, struct slice value, struct slice owner);
-/* The same for a record in a transaction. It takes effect when the transaction is committed. */
+/* Like groups_replay(), for a record that belongs to a transaction. The record takes effect when the
+ * transaction is committed. */
 enum err groups_replay_pending(void *core, int64_t producer_id, struct slice key, struct slice value,
                                struct slice owner);
 void groups_loaded(void *core, struct step_time now, struct step_effects *fx);
-/* Applies a transaction marker, whether it was just appended or is replayed. */
+/* Applies a transaction's commit or abort marker to the offsets that the transaction has written. It is
+ * called both for a marker that was just appended and for one that is replayed. */
 void groups_transaction_ended(void *core, int64_t producer_id, bool commit);
 
-/* Decides a request. It is in a list of `fx` afterwards, or waits. From then on, `in` and `client_id` of a
- * JoinGroup or SyncGroup aren't used, and `out` doesn't point into them. */
+/* Decides a request. Afterwards the request is either in one of the lists of `fx`, or waits inside the
+ * coordinator. For a JoinGroup or SyncGroup, `in` and `client_id` aren't used after this call, and `out`
+ * doesn't point into them, so the caller may free them. */
 void groups_request(void *core, struct step_request *r, struct step_time now, struct step_effects *fx);
-/* Returns the regular expression that groups_request() would match against the topics now. The caller can then do that search
- * first, in steps. Empty: none. It lasts as long as the request, or until the next change of the groups. */
+/* Returns the regular expression that groups_request() would now have to match against the topics for `r`, or
+ * an empty text if there is none. The caller can then do that slow search beforehand, in steps. The text is
+ * valid until the request ends or the groups change. */
 struct slice groups_regex_due(const struct groups *gs, const struct step_request *r, struct step_time now);
-/* Handles the expired deadlines of one group only, so that a step stays short. Call it while groups_due() <= now.ms. */
+/* Handles the expired deadlines of one group only, so that the call stays short. Call it again while
+ * groups_due() <= now.ms. */
 void groups_tick(void *core, struct step_time now, struct step_effects *fx);
-int64_t groups_due(const void *core); /* INT64_MAX: nothing is due */
-/* The next ticks delete the offsets that were committed for this topic, but not those for a later topic of that name. Call it while
- * the groups are being loaded, too: their log may have offsets from before the deletion. */
+int64_t groups_due(const void *core); /* Returns when groups_tick() next has work, or INT64_MAX for never. */
+/* Tells the coordinator that a topic was deleted. The next ticks then delete the offsets that were committed
+ * for this topic, but not the offsets for a later topic of the same name. Call it even while the groups are
+ * being loaded, because their log may have offsets from before the deletion. */
 void groups_topic_deleted(struct groups *gs, struct slice topic, struct uuid topic_id);
 
-/* Applies the step's records once they are in the log; its responses are final then. If the append failed,
- * refuses the requests that depend on the records with `err`, in fx->responses, and changes nothing else. The
- * loop does nothing else between the step and this call. */
+/* Tells the coordinator the result of appending the last step's records. With E_OK, the records are applied,
+ * and the step's responses are final. If the append failed, the requests that depend on the records are
+ * refused with `err`, in fx->responses, and nothing else changes. The loop must do nothing else between the
+ * step and this call. */
 void groups_appended(void *core, struct step_effects *fx, enum err err, struct step_time now);
 
 /* ---- Reading all committed offsets in steps, for the metrics ---- */
@@ -150,7 +171,8 @@ void groups_appended(void *core, struct step_effects *fx, enum err err, struct s
 struct walk_place {
     uint32_t before, after;
 };
-/* Starts as zeros. The groups may change between the steps of a walk. */
+/* The cursor of groups_walk_offsets(), which reads all committed offsets in many calls. Zero it before the
+ * first call. The groups may change between the calls. */
 struct offsets_walk {
     struct walk_place group, topic;
     uint32_t partition;
@@ -158,33 +180,38 @@ struct offsets_walk {
 struct partition_offset {
     int32_t partition;
     int64_t offset;
-    int64_t moved_ms; /* wall clock: since when it has been this offset */
-    /* The longest of the recent times between two changes of the offset. 0: it hasn't changed yet. */
+    int64_t moved_ms; /* wall clock: since when the committed offset has had this value */
+    /* The longest of the recent times between two changes of the committed offset. 0 if the offset hasn't
+     * changed yet. */
     int64_t pace_ms;
 };
 enum { LEFT_OVER_MAX = 16 };
 struct walked_group {
-    /* Topics for which the group has offsets, although it has members and none of them subscribes to these topics. */
+    /* Topics for which the group still has offsets, although none of its members subscribes to them. A group
+     * without members has no such topics. */
     struct uuid *left_over;
     int32_t n_left_over;
     int32_t members;
-    bool chooses_partitions; /* it has only ever committed offsets, as consumers do that call assign() */
-    uint64_t rebalances;     /* since this coordinator has loaded it */
-    const char *keeps_rebalancing; /* the reason; NULL: it doesn't */
+    /* The group has only ever committed offsets and never had members, as with consumers that call
+     * assign(). */
+    bool chooses_partitions;
+    uint64_t rebalances;           /* the number of rebalances since this coordinator loaded the group */
+    const char *keeps_rebalancing; /* why the group keeps rebalancing; NULL if it doesn't */
 };
 struct walked_offsets {
-    struct partition_offset *v; /* the caller sets these two */
+    struct partition_offset *v; /* the caller sets `v` and `capacity` */
     int32_t capacity;
     int32_t n;
-    int32_t seen;       /* the work of this step, in offsets; it includes those that were left out */
-    struct slice group; /* lent until the groups change */
-    const char *state;  /* of the group, as in ListGroups; a constant */
+    int32_t seen;       /* the work of this call: the offsets looked at, including those that were left out */
+    struct slice group; /* the group's id; valid until the groups change */
+    const char *state;  /* the group's state, as in ListGroups; a static string */
     struct uuid topic_id;
     bool ends_group; /* all offsets of `group` have been returned, and `facts` is set */
     struct walked_group facts;
-    struct uuid left_over[LEFT_OVER_MAX]; /* for `facts` */
+    struct uuid left_over[LEFT_OVER_MAX]; /* the storage for facts.left_over */
 };
-/* Returns the next offsets, perhaps none, of one group for one topic. now_ms is as step_time.ms. The oldest group comes first. Negative offsets, and
- * those of deleted topics, are left out. false: the walk has ended. */
+/* Puts the next committed offsets into `out`: those of one group for one topic, or perhaps none. Returns
+ * false when all groups have been read. The oldest group comes first. Negative offsets, and offsets of
+ * deleted topics, are left out. now_ms is monotonic, like step_time.ms. */
 bool groups_walk_offsets(const struct groups *gs, struct offsets_walk *walk, int64_t now_ms,
                          struct walked_offsets *out);

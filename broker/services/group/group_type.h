@@ -1,8 +1,10 @@
-/* The table of group types. The code that all groups share (offsets, lists, deletion, deadlines, records, limits)
- * calls through a group's row, and never looks into the state of a type.
+/* The interface that each type of group implements: classic, consumer, share and streams. The code that all
+ * groups share (offsets, listing, deletion, deadlines, records, limits) calls through a group's struct
+ * group_type, and never looks into the state of a type.
  *
- * A group begins as an empty classic group, like any group that only has offsets. group_clear() resets it to that. A type
- * takes over such a group by setting group.type and its own state. */
+ * Every group begins as an empty classic group, which is also what a group is that only has offsets.
+ * group_clear() resets a group to that. Another type takes over such a group by setting group.type and its
+ * own state. */
 #pragma once
 #include "base/containers/map.h"
 #include "broker/services/step/step.h"
@@ -14,60 +16,71 @@ struct membership_type;
 struct step;
 struct OffsetFetchRequest_OffsetFetchRequestGroup;
 
-/* Describes which of a group's offsets are in use. Those can't be deleted and don't expire. */
+/* Describes which of a group's committed offsets are in use. Offsets in use can't be deleted and don't
+ * expire. */
 struct subscription {
-    const struct map *topics; /* the topics that members subscribe to, by name; NULL: unknown */
+    const struct map *topics; /* the topics that members subscribe to, by name; NULL if unknown */
     bool consumers;           /* the members are consumers, and not connectors or others */
-    bool may_expire;          /* false: no offset expires now */
-    int64_t empty_since_ms;   /* wall clock; offsets age from then on. -1: each ages from its commit */
-    struct map own;           /* an empty map and an arena, for a type that has to compute `topics` */
+    bool may_expire;          /* false if none of the group's offsets may expire now */
+    /* The wall-clock time from which the offsets' retention is counted. If this is -1, each offset's
+     * retention is counted from its commit. */
+    int64_t empty_since_ms;
+    struct map own; /* an empty map and an arena, for a type that has to compute `topics` */
     struct arena arena;
 };
 
 struct group_type {
-    /* ListGroups, DeleteGroups */
+    /* For ListGroups and DeleteGroups. */
     const char *name;
-    const char *const *states; /* all that state() returns; ends with NULL */
+    const char *const *states; /* all names that state() can return; ends with NULL */
     const char *(*state)(const struct group *g);
-    struct slice (*protocol_type)(const struct group *g); /* null: none */
+    struct slice (*protocol_type)(const struct group *g); /* returns null if the group has no protocol type */
     bool (*is_empty)(const struct group *g);
-    bool keeps_id; /* a JoinGroup can't replace it, even when it is empty */
-    /* Optional, for an empty group with state elsewhere. true: the type has taken over the DeleteGroups request. */
+    /* A JoinGroup can't turn such a group into a classic group, even when the group is empty. */
+    bool keeps_id;
+    /* Optional. It is called to delete an empty group that also has state outside this coordinator. Returns
+     * true if the type has taken over the DeleteGroups request, and will respond to it. */
     bool (*defer_deletion)(struct step *s, const struct group *g, struct step_request *r);
 
-    /* Requests of the classic protocol, which may name a group of any type. The classic type also handles requests for unknown groups (g
-     * == NULL), and every JoinGroup for an empty group. All NULL: the type admits no such members. */
+    /* These four functions handle the requests of the classic protocol, which may name a group of any type.
+     * The classic type also handles requests for unknown groups (g == NULL), and every JoinGroup for an empty
+     * group. All four are NULL if the type admits no members of the classic protocol. */
     void (*join)(struct step *s, struct group *g, struct step_request *r);
     void (*sync)(struct step *s, struct group *g, struct step_request *r);
     void (*heartbeat)(struct step *s, struct group *g, struct step_request *r);
     void (*leave)(struct step *s, struct group *g, struct step_request *r);
 
-    /* Offsets: may this member commit or fetch them? check_fetch is optional. All NULL: the type commits no offsets, and never expires. */
+    /* check_commit() and check_fetch() decide whether a member may commit or fetch the group's offsets.
+     * check_fetch is optional. read_subscription() says which offsets are in use. All three are NULL if
+     * groups of this type commit no offsets; such groups never expire. */
     enum err (*check_commit)(struct step *s, struct group *g, struct step_request *r);
     enum err (*check_fetch)(const struct group *g,
                             const struct OffsetFetchRequest_OffsetFetchRequestGroup *in);
     void (*read_subscription)(const struct group *g, struct subscription *out);
 
-    /* Time */
+    /* Timers. */
     void (*loaded)(struct step *s, struct group *g); /* starts the members' sessions */
-    /* Runs at the time set by group_wake_no_later_than(), and sets the next. */
+    /* Handles the group's expired deadlines. It runs at the time set by group_wake_no_later_than(), and must
+     * schedule the next tick. */
     void (*tick)(struct step *s, struct group *g);
 
     /* Records */
-    uint64_t records; /* RECORD_BIT() of each type of record that it owns */
-    /* Set if only records change such a group (membership.h). NULL: a step changes it at once, so only the tombstones of a step are
-     * replayed. */
+    uint64_t records; /* RECORD_BIT() of each record type that belongs to this type of group */
+    /* Set if groups of this type change only when records are applied (membership.h). If it is NULL, as for
+     * classic groups, a request changes the group at once. After the append, only the request's tombstones
+     * are then replayed. */
     const struct membership_type *membership;
     enum err (*replay)(struct groups *gs, const struct proto_record *row, struct slice key,
                        struct slice value);
-    /* Optional. After every append, it finishes what the type has left in groups.unfinished. */
+    /* Optional. It is called after every append, to finish the work that the type has left in
+     * groups.unfinished. */
     void (*appended)(struct step *s, enum err err);
-    void (*record_end)(
-        struct step *s,
-        const struct group *g); /* the records that delete an empty group, but not its offsets */
+    /* Adds the records that delete an empty group, but not the group's offsets. */
+    void (*record_end)(struct step *s, const struct group *g);
 
-    /* Memory limits. A type with `membership` is measured by its records. Other types have admit(), which estimates the bytes that a
-     * request adds to `g` (NULL: a new group), or refuses it. */
+    /* Estimates in *bytes how much memory a request would add to the group `g`, or refuses the request. `g`
+     * is NULL for a new group. A type with `membership` has no admit(), because its growth is measured from
+     * its records. */
     enum err (*admit)(const struct groups *gs, const struct group *g, const struct step_request *r,
                       size_t *bytes);
 
@@ -80,5 +93,6 @@ struct group_type {
 #define RECORD_BIT(type) (UINT64_C(1) << (type))
 
 extern const struct group_type classic_type, consumer_type, share_type, streams_type;
-extern const struct group_type *const group_types[];           /* ends with NULL */
-const struct group_type *group_type_of_record(int16_t record); /* NULL: none owns it */
+extern const struct group_type *const group_types[]; /* ends with NULL */
+/* Returns the type of group to which a record type belongs, or NULL if there is none. */
+const struct group_type *group_type_of_record(int16_t record);

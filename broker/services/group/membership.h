@@ -1,42 +1,52 @@
-/* What consumer groups (KIP-848), share groups and streams groups have in common. Their members send only heartbeats, and the coordinator
- * computes the assignments. All three keep a struct modern_group with members of struct modern_member, and store five kinds of record:
+/* The code that consumer groups (KIP-848), share groups and streams groups have in common. In these groups,
+ * members send only heartbeats, and the coordinator computes the assignments. All three types keep a struct
+ * modern_group with members of struct modern_member, and store five kinds of record:
  *
- *     for the group      its epoch; the epoch of its target assignment
- *     for each member    its metadata; its target assignment; its current assignment
+ *       for the group      the group's epoch; the epoch of its target assignment
+ *       for each member    the member's metadata; its target assignment; its current assignment
  *
- * Always: only records change such a group, apart from its deadlines. A step works on a copy of the member, and records that.
- * Where a function takes `mg`, NULL is a group that the step's records will create. */
+ * Always: such a group changes only when records are applied, apart from its deadlines. To change a member,
+ *         the coordinator changes a copy of the member, and writes a record from the copy.
+ *
+ * Where a function takes `mg`, NULL stands for a group that doesn't exist yet, and that the current step's
+ * records will create. */
 #pragma once
 #include "broker/services/group/group_internal.h"
 
-/* What differs between the three. group_type.membership points to it. */
+/* What differs between consumer groups, share groups and streams groups: their record types, and the
+ * functions that write and apply those records. group_type.membership points to this struct. */
 struct membership_type {
     enum group_protocol protocol;
-    bool exclusive; /* a partition has one owner at a time, so modern_group.held is kept */
+    /* A partition belongs to one member at a time, so the map modern_group.held is maintained. */
+    bool exclusive;
     int16_t group_record, target_epoch_record, member_record, target_record, current_record;
 
     void (*record_member)(struct step *s, struct slice group, const struct modern_member *m);
     void (*record_target)(struct step *s, struct slice group, struct slice member, struct assignment target);
     void (*record_current)(struct step *s, struct slice group, const struct modern_member *m);
-    /* Adds the records that remove these members and begin a new epoch. */
+    /* Adds the records that remove the `n` members in `gone`, and that begin a new epoch of the group. */
     void (*remove)(struct step *s, struct group *g, struct modern_member *const *gone, int32_t n);
-    /* Applies a decoded record, other than that of the target's epoch. `name` is the second field of its key, if any.
-     * value == NULL: the tombstone of a record that isn't one of the five. */
+    /* Applies a decoded record to the group. `name` is the second field of the record's key, if there is one.
+     * Common code handles the record of the target assignment's epoch, and the tombstones of the five
+     * standard kinds of record. So `value` is NULL only for the tombstone of a further kind of record. */
     void (*apply)(struct groups *gs, struct modern_group *mg, int16_t record, struct slice name,
                   const void *value);
-    /* Optional: they make and free what the type adds to a group or a member. */
+    /* These three functions are optional. They create and free the state that this type adds to a group or a
+     * member. */
     void (*init_group)(struct groups *gs, struct modern_group *mg);
-    void (*free_group)(struct groups *gs, struct modern_group *mg); /* after its members */
+    void (*free_group)(struct groups *gs, struct modern_group *mg); /* called after the members are freed */
     void (*free_member)(struct modern_group *mg, struct modern_member *m);
 };
 
-/* Returns NULL if g is NULL or has another type. */
+/* Returns the state of the group `g` if the group has this type. Returns NULL if `g` is NULL or has another
+ * type. */
 static inline struct modern_group *membership_of(const struct group *g, const struct group_type *type)
 {
     return g && g->type == type ? g->modern : NULL;
 }
 
-/* Many messages and records have an array of topics, each with `topic_id` and `partitions`. These convert to and from it. */
+/* Fills `array`, a message's array of topics that each have `topic_id` and `partitions`, from a struct
+ * assignment. ASSIGNMENT_FROM_TOPICS() does the reverse. */
 #define ASSIGNMENT_TO_TOPICS(arena, assignment_, Type, array)                                                \
     do {                                                                                                     \
         struct assignment rest_ = (assignment_);                                                             \
@@ -48,7 +58,8 @@ static inline struct modern_group *membership_of(const struct group *g, const st
             (array).v[i_].partitions.n = topic_.n;                                                           \
         }                                                                                                    \
     } while (0)
-/* For topics that also have `topic_name`. It leaves out deleted ones. */
+/* Like ASSIGNMENT_TO_TOPICS(), for an array whose topics also have `topic_name`. Deleted topics are left
+ * out. */
 #define ASSIGNMENT_TO_NAMED_TOPICS(s, arena, assignment_, Type, array)                                       \
     do {                                                                                                     \
         ASSIGNMENT_TO_TOPICS(arena, assignment_existing(s, assignment_), Type, array);                       \
@@ -74,42 +85,51 @@ struct refusal {
 };
 #define NO_REFUSAL ((struct refusal){E_OK, NULL})
 
-/* The sender of a heartbeat. */
+/* Who the sender of a heartbeat says it is. */
 struct member_claim {
     struct slice id;
-    struct slice instance_id; /* null: a dynamic member */
+    struct slice instance_id; /* group.instance.id; null for a dynamic member */
     int32_t epoch;
 };
 
-/* The broker's settings, or those of the group where it has its own. */
+/* Returns the session timeout and the intervals of a group: the group's own settings where it has any, and
+ * otherwise the broker's. */
 struct group_timing group_timing(const struct groups *gs, enum group_protocol protocol, struct slice group);
-/* Finds the member that sent a heartbeat; *out is NULL for a new one. A static member that left temporarily returns with a new id. The
- * member's previous epoch is accepted, because it may have missed a response. If partitions are exclusive, the caller must then check
- * that it owns only those assigned to it, and refuse it with MEMBER_FENCED otherwise. */
+/* Finds the member that sent a heartbeat, and sets *out to that member, or to NULL for a new member. A static
+ * member that has left temporarily comes back with a new member id. The member's previous epoch is accepted
+ * too, because the member may have missed a response. In that case, if a partition can belong to only one
+ * member, the caller must check that the member owns only partitions that are assigned to it. If not, the
+ * caller refuses the heartbeat with MEMBER_FENCED. */
 struct refusal membership_find(const struct modern_group *mg, struct member_claim claim,
                                struct modern_member **out);
 #define MEMBER_FENCED                                                                                        \
     ((struct refusal){E_FENCED_MEMBER_EPOCH, "The member must give up all its partitions and join again."})
-/* Makes *m a new member with that id. old: the static member that it replaces, or NULL. */
+/* Initializes *m as a new member with the id `id`. `old` is the static member that the new member replaces,
+ * or NULL. */
 void membership_init_member(struct step *s, const struct group_type *type, struct slice group,
                             const struct modern_member *old, struct slice id, struct modern_member *m);
-void membership_note_leave(struct step *s, struct group *g, const struct modern_member *m); /* rebalances.h */
-/* Removes the member. With the epoch CONSUMER_LEFT_TEMPORARILY, it keeps its partitions until its session expires. */
+/* Notes that the member's leaving is the reason for a rebalance (rebalances.h). */
+void membership_note_leave(struct step *s, struct group *g, const struct modern_member *m);
+/* Handles a member's leaving. Usually the member is removed. With the epoch CONSUMER_LEFT_TEMPORARILY, a
+ * static member keeps its partitions until its session expires. */
 void membership_leave(struct step *s, struct group *g, struct modern_member *m, int32_t epoch);
-/* Starts the member's session when the step's records have been applied: only then does a new member exist. */
+/* Arranges that the member's session timeout starts when the step's records have been applied. A new member
+ * doesn't exist before then. */
 void membership_start_session(struct step *s, struct slice group, struct slice member);
 void membership_renew_session(struct step *s, struct group *g, struct modern_member *m);
-/* The member must revoke its partitions, join or sync within its rebalance timeout, or it is removed. */
+/* Starts the member's rebalance timeout. The member is removed unless it revokes its partitions, joins or
+ * syncs within that time. */
 void membership_start_rebalance_timeout(struct step *s, struct group *g, struct modern_member *m);
 bool membership_may_assign(const struct step *s, const struct modern_group *mg, int32_t interval_ms);
-/* The error message for a request that names a missing group, or one of another type. */
+/* Returns the error message for a request that names a group that doesn't exist, or that isn't of the
+ * expected `type`. */
 struct slice membership_not_found(const struct step *s, struct arena *a, const struct group_type *type,
                                   struct slice group);
 
-/* Follows every append. */
+/* Finishes a step after its records were appended, or failed to be. It is called after every append. */
 void membership_appended(struct step *s, enum err err);
 
-/* For the rows of group types. */
+/* The next four functions can be used in a struct group_type. */
 const char *membership_state(const struct group *g); /* Empty, Assigning, Reconciling or Stable */
 bool membership_is_empty(const struct group *g);
 void membership_loaded(struct step *s, struct group *g);
@@ -117,25 +137,30 @@ void membership_tick(struct step *s, struct group *g);
 
 /* ---- metadata_hash.c ---- */
 
-/* If the hash of its topics changes, a group needs a new target assignment. It may reorder `topics`, which has no duplicates. */
+/* Returns a hash of the topics that a group subscribes to, computed as in Kafka. If the hash changes, the
+ * group needs a new target assignment. `topics` must have no duplicates, and may be reordered. */
 int64_t metadata_hash(const struct groups *gs, struct modern_group *mg, const struct image_topic **topics,
                       int n);
 
 /* ---- membership_topics.c: the topics that members subscribe to ---- */
 
-/* The hash of all topics that members subscribe to, without the members in `gone` and with `m` (unless it is NULL). */
+/* Returns the hash of all topics that the group's members subscribe to, as it will be after a change: the
+ * members in `gone` don't count, and `m` does, unless it is NULL. */
 int64_t topics_hash(const struct step *s, struct modern_group *mg, struct modern_member *const *gone,
                     int32_t gone_n, const struct modern_member *m);
-/* True if the group needs a new epoch when `m` replaces `old`, because m's subscription has `changed` or a topic has. Sets *hash then. */
+/* Returns true if the group needs a new epoch when the member `m` replaces `old`. That is so if the member's
+ * subscription has changed, which `changed` says, or if a subscribed topic has changed. *hash is then set to
+ * the new hash of the topics. */
 bool membership_needs_epoch(struct step *s, struct modern_group *mg, struct modern_member *old,
                             const struct modern_member *m, bool changed, int64_t *hash);
-/* Returns those of the partitions that exist. */
+/* Returns those partitions of `all` that exist in the cluster's metadata. */
 struct assignment assignment_existing(const struct step *s, struct assignment all);
 struct uuid *sorted_topic_ids(const struct step *s, const struct names *names, int32_t *n);
-/* Returns the input of an assignor: these members in their order, and those of their topics that exist. */
+/* Returns the input for an assignor: the given members in their order, and their subscribed topics that
+ * exist. */
 struct assignor_task membership_assignor_task(const struct step *s, struct modern_member *const *members,
                                               int32_t n);
-/* Records the assignor's result as the target assignment of `epoch`. */
+/* Adds the records that store the assignor's result as the group's target assignment for `epoch`. */
 void membership_record_targets(struct step *s, const struct group_type *type, struct slice group,
                                struct modern_member *const *members, const struct assignor_task *task,
                                int32_t epoch);
@@ -147,7 +172,7 @@ void membership_record_target_epoch(struct step *s, const struct group_type *typ
 void membership_record_removal(struct step *s, const struct group_type *type, struct slice group,
                                struct slice member);
 
-/* For membership_type.apply(). They copy their arguments. */
+/* Helpers for membership_type.apply(), which change a group in memory. They copy their arguments. */
 struct modern_member *membership_find_or_add(struct modern_group *mg, struct slice id);
 void membership_set_text(struct modern_group *mg, struct slice *to, struct slice from);
 void membership_set_instance_id(struct modern_group *mg, struct modern_member *m, struct slice instance_id);
@@ -156,7 +181,7 @@ void membership_set_target(struct modern_group *mg, struct modern_member *m, str
 void membership_set_current(struct modern_group *mg, struct modern_member *m, struct assignment assigned,
                             struct assignment revoking);
 
-/* For the rows of group types. */
+/* The next three functions can be used in a struct group_type. */
 void membership_record_end(struct step *s, const struct group *g);
 enum err membership_replay(struct groups *gs, const struct proto_record *row, struct slice key,
                            struct slice value);

@@ -1,21 +1,24 @@
-/* Says why groups rebalance, in events (broker/events), and finds the groups that keep rebalancing. Pure.
+/* Records why each group rebalances, as events for `weir events` (broker/events), and finds the groups that
+ * keep rebalancing. This code does no I/O.
  *
- * The code that changes a group's members notes the *reason* in the step. If the step then begins a rebalance, that reason gets its event.
+ * Code that changes a group's members notes the reason in the current step of the coordinator. If that step
+ * then begins a rebalance, an event with the reason is recorded.
  *
- * A consumer that needs longer than max.poll.interval.ms leaves its group, and joins again at its next poll. Only Java's classic consumer
- * says why it leaves. But a process that is restarted has a new connection. So if a member joins on the connection on which one has left,
- * it has probably polled too late.
+ * Two reasons have to be inferred:
+ * - A consumer that needs longer than max.poll.interval.ms leaves its group, and joins again at its next
+ *   poll. Only Java's classic consumer says why it leaves. But a restarted process has a new connection. So
+ *   if a member joins on the connection on which a member has left, the consumer has probably polled too
+ *   late.
+ * - Kafka Streams stops without leaving its group. So if a member stops sending heartbeats, and another
+ *   member joins before the first one's session has expired, the first member counts as "replaced".
  *
- * Kafka Streams stops without leaving its group. So if a member falls silent, and another joins before its session has ended, the first
- * counts as *replaced*.
+ * A rebalance is "troubled" if a member has missed a timeout, and wasn't replaced. A group "keeps
+ * rebalancing" if its last rebalance is at most 15 minutes old, and the last 30 minutes have one of these:
+ * 1. Three troubled rebalances, which are at least the missed timeout apart. So ten members that fail
+ *    together count once.
+ * 2. Rebalances in 15 different minutes. A rolling restart of the consumers is usually over sooner.
  *
- * A rebalance is *troubled* if a member has missed a timeout, and wasn't replaced.
- * A group *keeps rebalancing* if its last rebalance is at most 15 minutes
- * old, and the last 30 minutes have one of these:
- *   1. three troubled rebalances, with at least that timeout between them. So ten members that fail together count once.
- *   2. rebalances in 15 different minutes. A rolling restart of the consumers is usually over sooner.
- *
- * Memory: the history isn't stored. A new coordinator begins with an empty one. */
+ * Memory: a group's history of rebalances isn't stored. A new coordinator begins with an empty history. */
 #pragma once
 #include "base/mem.h"
 
@@ -23,14 +26,14 @@ struct group;
 struct step;
 
 enum rebalance_cause {
-    REBALANCE_UNTOLD, /* no event */
+    REBALANCE_UNTOLD, /* no reason was noted, so no event is recorded */
     REBALANCE_JOINED,
     REBALANCE_LEFT,
     REBALANCE_ASKED,
     REBALANCE_SUBSCRIPTION,
     REBALANCE_NOT_STORED,
     REBALANCE_REPLACED,
-    /* The troubled ones. */
+    /* In the remaining causes a member has missed a timeout. They make a rebalance "troubled". */
     REBALANCE_POLLED_LATE,
     REBALANCE_CAME_BACK,
     REBALANCE_SILENT,
@@ -39,39 +42,50 @@ enum rebalance_cause {
 
 struct rebalance_reason {
     enum rebalance_cause cause;
-    struct slice client_id, client_host; /* of the member; null: no member is the cause */
-    struct slice told;                   /* the member's own words; may be null */
-    int32_t timeout_ms;                  /* that it has missed */
+    struct slice client_id, client_host; /* of the member that caused the rebalance; null if no member did */
+    struct slice told;                   /* the reason that the member gave in its request; may be null */
+    int32_t timeout_ms;                  /* the timeout that the member has missed */
 };
 
 enum { TROUBLES_KEPT = 3, LEAVERS_KEPT = 4 };
 
-/* Starts as zeros. */
+/* The recent rebalances of one group, to detect that the group keeps rebalancing. The struct starts
+ * zeroed. */
 struct rebalance_history {
     uint64_t count;
     int64_t last_ms;
-    int64_t joined_ms; /* when the last member joined; 0: none has */
-    uint32_t minutes;  /* bit i: a rebalance began i minutes before that of last_ms */
+    int64_t joined_ms; /* when the last member joined; 0 if none has */
+    uint32_t minutes;  /* bit i is set if a rebalance began i minutes before the minute of last_ms */
     uint8_t n_troubles;
-    uint8_t cause; /* of the last troubled rebalance if that is recent, or else of the last one */
-    int64_t troubles_ms[TROUBLES_KEPT]; /* the newest first */
+    /* The cause of the last rebalance due to a missed timeout, if that is recent; otherwise of the last
+     * rebalance. */
+    uint8_t cause;
+    /* The times of the last rebalances due to a missed timeout, the newest first. */
+    int64_t troubles_ms[TROUBLES_KEPT];
     struct leaver {
-        uint32_t connection; /* a hash; 0: none */
+        /* A hash of the connection on which a member has left; 0 if the entry is unused. */
+        uint32_t connection;
         int32_t timeout_ms;
     } leavers[LEAVERS_KEPT];
 };
 
-/* These note the step's reason. A member's strings are copied. */
+/* Notes why the current step may begin a rebalance. The strings in `reason` are copied. The next three
+ * functions also note a reason. */
 void rebalance_note(struct step *s, struct rebalance_reason reason);
-/* For the sender of the step's request. */
+/* Notes `cause` as the reason for a rebalance, and the sender of the step's request as the member who caused
+ * it. Does nothing if the step has a reason already. */
 void rebalance_note_if_first(struct step *s, enum rebalance_cause cause);
-void rebalance_note_join(struct step *s, struct group *g); /* the same; g is NULL for a new group */
-/* member.timeout_ms is its max.poll.interval.ms, and its cause is ignored. */
+/* Notes that the sender of the step's request joins the group. `g` is NULL for a new group. */
+void rebalance_note_join(struct step *s, struct group *g);
+/* Notes that a member leaves the group, as the reason for a rebalance. member.timeout_ms must be the member's
+ * max.poll.interval.ms. member.cause is ignored. */
 void rebalance_note_leave(struct step *s, struct group *g, struct rebalance_reason member);
 
 void rebalance_begins(struct step *s, struct group *g);
-/* Tells of the step's reason, for a member that is removed in the course of a rebalance. */
+/* Records an event with the reason that the step has noted. Call it when a member is removed during a
+ * rebalance that has already begun. */
 void rebalance_tell(struct step *s, struct group *g);
 
-/* Returns the reason, such as "a member sent no heartbeat within session.timeout.ms". NULL: the group doesn't keep rebalancing. */
+/* If the group keeps rebalancing, returns the reason, such as "a member sent no heartbeat within
+ * session.timeout.ms". Otherwise returns NULL. */
 const char *rebalances_keep_coming(const struct rebalance_history *h, int64_t now_ms);

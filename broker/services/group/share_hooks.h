@@ -1,4 +1,5 @@
-/* What the group coordinator calls for share groups, besides their row in group_type.h. services/share/group implements it. */
+/* The functions that the group coordinator calls for share groups, in addition to those in the share groups'
+ * struct group_type. services/share/group implements them. */
 #pragma once
 #include "base/containers/list.h"
 #include <stdint.h>
@@ -18,7 +19,7 @@ void share_delete_offsets(struct step *s, struct step_request *r);
 
 /* ---- the calls to share coordinators that a step has asked for ---- */
 
-/* One for each serving loop. */
+/* The running calls from share groups to their share coordinators. Each serving loop has one such struct. */
 struct share_tasks {
     struct list running;
     int64_t quiet_until_ns; /* no failure is logged before this time */

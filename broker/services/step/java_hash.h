@@ -4,9 +4,11 @@
 #include "base/mem.h"
 
 int32_t java_hash(struct slice utf8);
-size_t java_length(struct slice utf8);                    /* of the String, in UTF-16 code units */
-void java_add_utf16(struct bytes *to, struct slice utf8); /* these code units, in little endian */
-/* The key's bucket in a small HashMap. Such a map lists its keys by bucket. */
+/* Returns Java's String.length() of the text, in UTF-16 code units. */
+size_t java_length(struct slice utf8);
+void java_add_utf16(struct bytes *to, struct slice utf8); /* appends the text as little-endian UTF-16 */
+/* Returns the bucket that a small Java HashMap would use for this key. Such a map lists its keys in the order
+ * of their buckets. */
 int32_t java_bucket(struct slice utf8);
 
 /* Returns the partition of __consumer_offsets for a group id, or of __transaction_state for a transactional id. It is Kafka's

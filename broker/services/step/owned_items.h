@@ -1,7 +1,11 @@
-/* What the cores get for ListOwned and RemoveOwned, the requests by which an administrator sees and frees one user's state.
+/* The arguments and results that a coordinator gets for ListOwned and RemoveOwned. With these two requests of
+ * weir's own, an administrator lists and removes the "items" that one user owns, such as groups and
+ * transactional ids.
  *
- * Always: 1. a step is short and takes little memory, however many items there are and however long their names
- *         2. the step that removes an item checks its owner and its last use, so a listing may be out of date
+ * Always: 1. one step of a coordinator is short and takes little memory, however many items there are and
+ *            however long their names
+ *         2. the step that removes an item checks the item's owner and last use again, so the listing may
+ *            safely be out of date
  *         3. neither request adds state, so both work at the memory limit */
 #pragma once
 #include "broker/services/step/step.h"
@@ -10,23 +14,28 @@
 
 enum { OWNED_PAGE_BYTES = 128 * 1024, OWNED_PAGE_VISITS = 20000 };
 
-/* ListOwned has no `in`, and this `out`. */
+/* One page of the items that a user owns. This is the `out` of a coordinator's ListOwned request, which has
+ * no `in`. */
 struct owned_page {
-    struct slice user; /* null: the common account */
-    uint32_t at;       /* the place in the core's map; the core advances it */
+    /* Whose items to list; null for the common account, which has the items without an owner. */
+    struct slice user;
+    uint32_t at; /* the cursor in the coordinator's map of items; the coordinator advances it */
     int16_t error_code;
     VECTOR(struct ListOwnedResponse_Item) items;
     size_t bytes;
-    size_t visits; /* of items, anybody's, and of their offsets or partitions */
+    /* The work so far: how many items of any user, and offsets or partitions of items, were looked at. */
+    size_t visits;
 };
 
-/* A page that isn't full is the last. */
+/* Returns true if the page has reached its limit of bytes or of work. A page that isn't full is the last page
+ * of the listing. */
 static inline bool owned_page_is_full(const struct owned_page *page)
 {
     return page->bytes >= OWNED_PAGE_BYTES || page->visits >= OWNED_PAGE_VISITS;
 }
 
-/* Copies the item's name. Its detail must last as long as the arena. */
+/* Adds an item to the page, and copies the item's name. item.detail isn't copied, so it must last as long as
+ * the arena. */
 static inline void owned_page_add(struct owned_page *page, struct arena *a,
                                   struct ListOwnedResponse_Item item)
 {
@@ -35,17 +44,19 @@ static inline void owned_page_add(struct owned_page *page, struct arena *a,
     page->bytes += sizeof(item) + item.name.len + item.detail.len;
 }
 
-/* `in` of RemoveOwned. Its `out` is an int16_t for the error code, which is one of a coordinator's, or:
- * RESOURCE_NOT_FOUND   the user has no such idle item
- * REQUEST_TIMED_OUT    some of the group's offsets are removed; send the request again for the rest */
+/* Names the item, such as a group, that a RemoveOwned request shall remove. This is the request's `in`. Its
+ * `out` is an int16_t for the error code, which is one of a coordinator's usual codes, or:
+ *   RESOURCE_NOT_FOUND   the user has no such idle item
+ *   REQUEST_TIMED_OUT    some of the group's offsets are removed; send the request again for the rest */
 struct owned_removal {
     struct slice user;
     struct slice name;
     int64_t idle_since_ms;
-    size_t tombstone_bytes; /* about so many may be written */
+    size_t tombstone_bytes; /* the approximate limit on the bytes of tombstones that the request may write */
 };
 
-/* Puts an error into `out`. false: the request has neither of the two APIs. */
+/* Puts the error code into the `out` of a ListOwned or RemoveOwned request. Returns false, and does nothing,
+ * for any other API. */
 static inline bool owned_refuse(struct step_request *r, int16_t code)
 {
     if (r->api == API_ListOwned)

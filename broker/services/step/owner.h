@@ -1,34 +1,50 @@
-/* Who pays for a group, a transactional id or the state of a share partition (base/fairness/account.h).
+/* Decides which user owns an "item": a group, a transactional id, or the state of a share partition. The
+ * item's memory counts in its owner's account (base/fairness/account.h), so that one user can't fill a
+ * coordinator's memory.
  *
- * Format: a record names the owner in a header with the key "user", whose value is the user's name. Another format would get another key.
- *         Kafka ignores headers, and compaction keeps them. Every record that can outlive the others of its item has the
- *         header, so no deletion hides the owner. Tombstones have none, and no record has one while nobody logs in.
- * Always: 1. an item belongs to the user that its last record with a header names, or else to the common account
- *         2. a user who writes to an item takes it over. So nobody grows at another's cost, and items without an owner get one
- *         3. but a super user takes nothing from another user: an admin's repair doesn't relieve the owner */
+ * Format: a record names the owner in a header with the key "user", whose value is the user's name. Another
+ *         format would get another key. Kafka ignores headers, and compaction keeps them. Every record that
+ *         can outlive the other records of its item has the header, so no deletion hides the owner.
+ *         Tombstones have no such header, and neither has any record of a cluster without logins.
+ * Always: 1. an item belongs to the user that its last record with a header names, or else to the common
+ *            account
+ *         2. a user who writes to an item becomes its owner. So nobody enlarges an item at another user's
+ *            cost, and items without an owner get one
+ *         3. but a super user takes no item from another user: after an admin's repair, the item still counts
+ *            for its owner */
 #pragma once
 #include "base/fairness/account.h"
 #include "broker/services/step/step.h"
 
-/* The owner of an item after a write of `user`. owner == NULL: the item is new. user == NULL: the coordinator itself writes. */
+/* Returns who owns an item, such as a group, after `user` has written to it. `owner` is the owner so far, or
+ * NULL for a new item. `user` is NULL if the coordinator itself writes. */
 struct account *owner_after_write(struct account *owner, struct account *user);
-struct slice owner_name(const struct account *owner); /* as records have it; null: none. NULL is fine */
-/* Returns a reference to the owner of an item after a record that names `name`. owner == NULL: the item is new. */
+/* Returns the owner's name as it is stored in records, or null if records name no owner. `owner` may be
+ * NULL. */
+struct slice owner_name(const struct account *owner);
+/* Returns a reference to the account that owns an item after a record that names the owner `name`. `owner` is
+ * the owner so far, or NULL for a new item. */
 struct account *owner_after_record(struct accounts *all, struct account *owner, struct slice name);
 
-void step_name_owner(struct step_effects *fx, struct slice name); /* in the last record; null: none */
-/* These return null if the record names no owner. */
+/* Puts the owner's name into a header of the step's last record. A null name adds no header. */
+void step_name_owner(struct step_effects *fx, struct slice name);
+/* These two functions return the owner's name from a record's headers, or null if the record names no
+ * owner. */
 struct slice owner_of_step_record(const struct batch_record *r);
 struct slice owner_of_log_record(const struct record *r);
 
-/* The list of all groups or transactional ids is one response, whose size both brokers and clients limit. So room in it is divided among
- * users as memory is. An item's texts are copied, and then encoded. */
+/* Returns the memory that one group or transactional id takes in a ListGroups or ListTransactions response.
+ * `texts` is the length of the item's strings, which count twice, because they are copied and then encoded.
+ * The whole list is one response, whose size both brokers and clients limit. So room in the list is divided
+ * among users, as memory is. */
 static inline size_t listed_bytes(size_t texts)
 {
     enum { ELEMENT_BYTES = 160 };
 
     return 2 * texts + ELEMENT_BYTES;
 }
-/* True if `user` may add an item to that list. request_max: the memory of one request; 0: no limit. */
+/* Returns true if `user` may add an item of `bytes` (see listed_bytes()) to the list of all groups or
+ * transactional ids, which must fit into one response. request_max is the memory limit of one request, or 0
+ * for no limit. */
 bool list_has_room(const struct accounts *all, const struct account *user, enum account_kind list,
                    size_t bytes, size_t request_max);

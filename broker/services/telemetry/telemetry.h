@@ -1,14 +1,20 @@
-/* The clients that have asked this broker for their subscription, Kafka's rules for their requests, and the limits on what they push.
- * Pure: the time is an argument, in monotonic milliseconds.
+/* Tracks the clients that push their metrics to this broker (KIP-714). It applies Kafka's rules to their
+ * GetTelemetrySubscriptions and PushTelemetry requests, and limits how much they may push. This code does no
+ * I/O. The caller passes the time in, as monotonic milliseconds.
  *
- * Loop:   the monitor's. A broker without a monitor requests no metrics, and uses its first serving loop.
+ * Loop:   the monitor's loop. A broker without a monitor requests no metrics, and runs this code on its first
+ *         serving loop.
  * Memory: at most `clients_max` clients, and `bytes_max` for their series.
  * Always:
- *  1. A client is a user and an instance id. So no user can change, throttle or terminate the client of another.
- *  2. Each series has the labels user, client_instance_id, client_id, client_software_name and client_software_version.
- *  3. At a limit, the user who has the most gives way. Anonymous clients count as one user for each IP address.
- *  4. A client is forgotten three intervals after its last request, but not within a minute. After its terminating push,
- *     it stays for that minute, so that Prometheus can read its last values. */
+ * 1. A client is identified by its user and its instance id together. So no user can change, throttle or
+ *    terminate another user's client.
+ * 2. Each series has the labels user, client_instance_id, client_id, client_software_name and
+ *    client_software_version.
+ * 3. When a limit is reached, room is made at the cost of the user who has the most. Anonymous clients count
+ *    as one user for each IP address.
+ * 4. A client is forgotten three push intervals after its last request, but at the earliest after a minute.
+ *    After its terminating push, a client stays for that minute, so that Prometheus can read the last
+ *    values. */
 #pragma once
 #include "broker/services/telemetry/series.h"
 #include "broker/services/telemetry/subscription.h"
@@ -20,18 +26,19 @@ struct telemetry;
 struct telemetry *telemetry_new(struct heap *heap, uint64_t seed, size_t clients_max, size_t bytes_max);
 void telemetry_drop(struct telemetry *t); /* NULL is fine */
 
-/* Decides a GetTelemetrySubscriptions request. `s` is the client's current subscription.
- * E_THROTTLING_QUOTA_EXCEEDED: the request is too early. */
+/* Decides a GetTelemetrySubscriptions request. `s` is the client's current subscription. Returns
+ * E_THROTTLING_QUOTA_EXCEEDED if the request comes too early. */
 enum err telemetry_subscribe(struct telemetry *t, const struct client_identity *client,
                              const struct subscription *s, int64_t now);
 
 struct push {
     bool terminating;
-    enum err err; /* what is wrong with its subscription id or its payload */
+    enum err err; /* the error, if the push has a wrong subscription id or a bad payload */
     struct samples samples;
 };
-/* Decides a PushTelemetry request, and stores its samples.
- * E_INVALID_REQUEST: the client has terminated. E_THROTTLING_QUOTA_EXCEEDED: the push is too early. Else push->err. */
+/* Decides a PushTelemetry request, and stores its samples. Returns E_INVALID_REQUEST if the client has
+ * already sent its terminating push, and E_THROTTLING_QUOTA_EXCEEDED if the push comes too early. Otherwise
+ * returns push->err. */
 enum err telemetry_push(struct telemetry *t, const struct client_identity *client,
                         const struct subscription *s, const struct push *push, int64_t now);
 
@@ -43,13 +50,13 @@ struct telemetry_numbers {
 };
 struct telemetry_numbers telemetry_numbers(struct telemetry *t, int64_t now);
 
-/* The clients that have the same client id and software, and haven't terminated. */
+/* A summary of all client instances that have the same client id and software, and haven't terminated. */
 struct client_summary {
-    /* Valid until the next call of a function here. */
+    /* These texts are valid until the next call of any telemetry_*() function. */
     struct slice client_id, software_name, software_version;
     int instances;
-    int pushing;     /* instances that have series */
-    int64_t seen_at; /* the last request */
+    int pushing;     /* instances whose pushed metrics are stored */
+    int64_t seen_at; /* the time of the last request */
 };
 struct client_summaries {
     VECTOR(struct client_summary); /* sorted by client id */

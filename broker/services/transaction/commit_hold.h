@@ -1,17 +1,24 @@
-/* Lets the backup find a time in which no transaction commits (services/backup/README.md). transaction_coordinator.c has the code.
+/* Lets the backup hold back the commits of transactions for a moment, so that it can cut all partitions at a
+ * time when no transaction is half committed (services/backup/README.md). transaction_coordinator.c has the
+ * code.
  *
- * Loop:   a serving loop; it concerns the coordinators there.
- * Always: a commit is under way from its PrepareCommit record, or from the load of its coordinator, until all its markers are below
- *         their high watermarks. */
+ * Loop:   a serving loop. Each function concerns the transaction coordinators on that loop.
+ * Always: a commit counts as under way from its PrepareCommit record, or from the loading of its coordinator,
+ *         until all its markers are below the high watermarks of their partitions. */
 #pragma once
 #include "broker/node/node.h"
 
-/* While this is on, each EndTxn that asks for a commit waits. The caller limits the time. */
+/* Turns the hold on commits on or off. While the hold is on, each EndTxn request that asks for a commit
+ * waits. The caller must limit how long the hold lasts. */
 void commits_hold(struct serving_loop *owner, bool is_on);
 
 struct commits {
-    uint64_t n_begun;       /* ever; a hold doesn't stop those that a new coordinator finds in its log */
-    struct slice oldest_id; /* of those under way, lent for this callback; null: there is none */
+    /* How many commits have ever begun on this loop. This can rise even during a hold, when a new coordinator
+     * finds prepared commits in its log. */
+    uint64_t n_begun;
+    /* The transactional id of the oldest commit under way, or null if there is none. Valid until the current
+     * callback ends. */
+    struct slice oldest_id;
     int64_t oldest_began_ns;
 };
 struct commits commits_describe(struct serving_loop *owner);

@@ -13,35 +13,37 @@
 #include "proto/schema/AddPartitionsToTxn.h"
 #include "proto/transaction_status.h"
 
-/* True while markers are being written. */
+/* Returns true if a transaction with this status is prepared to commit or abort, so that its markers are
+ * being written. */
 static inline bool is_ending(int8_t status)
 {
     return status == TRANSACTION_PREPARE_COMMIT || status == TRANSACTION_PREPARE_ABORT;
 }
 
-/* True if no transaction is open or ending. */
+/* Returns true if a transactional id with this status has no transaction that is open or ending. */
 static inline bool is_idle(int8_t status)
 {
     return status != TRANSACTION_ONGOING && !is_ending(status);
 }
 
 enum {
-    /* TransactionTimeoutMs of two-phase commit: another system decides how the transaction ends */
+    /* The TransactionTimeoutMs of a transaction with two-phase commit (KIP-939). Such a transaction never
+     * times out, because another system decides how it ends. */
     NO_TIMEOUT = INT32_MAX
 };
 
-/* A transactional id with its last record. The record's fields mean:
- *   producer_epoch          of the markers, while the transaction ends
- *   last_producer_epoch     the epoch that the same producer had before; it may repeat a request with it if
- *                           the response was lost. -1: another producer had it. Stored in a tagged field of
- *                           weir's; Kafka keeps it only in memory
- *   previous_producer_id    producer_id before this record
- *   next_producer_id        replaces producer_id, whose epochs are used up, when the transaction has ended;
- *                           or -1
- *   transaction_partitions  topics are sorted, and so are their partitions */
+/* A transactional id, with its last record in `state`. These fields of the record need explaining:
+ *     producer_epoch          while the transaction ends, this is the epoch of its markers
+ *     last_producer_epoch     the epoch that the same producer had before; the producer may repeat a request with that epoch
+ *                             if the response was lost. -1 if another producer had the previous epoch. weir stores this in a
+ *                             tagged field of its own; Kafka keeps it only in memory
+ *     previous_producer_id    the producer_id before this record
+ *     next_producer_id        if the epochs of producer_id are used up, the id that replaces it when the transaction has ended;
+ *                             otherwise -1
+ *     transaction_partitions  the topics are sorted, and so are each topic's partitions */
 struct transaction {
     struct slice id;
-    struct account *owner; /* pays for it: step/owner.h */
+    struct account *owner; /* the account in which this id's memory counts (step/owner.h) */
     struct TransactionLogValue state;
     /* Requests that wait for the transaction to end, in the order of their deadlines (struct step_request.link). */
     struct list waiting;
@@ -53,28 +55,32 @@ struct transaction {
 struct transactions {
     struct heap *heap;
     struct transaction_config config;
-    struct map by_id; /* struct transaction */
+    struct map by_id; /* transactional id → struct transaction */
     struct deadlines deadlines;
-    struct arena scratch; /* for the record that is being read */
+    struct arena scratch; /* memory for the record that is being read */
 };
 
-/* One call of the core: its time, and the records and responses that result from it. */
+/* The context of one "step", which is one call into the transaction coordinator, for a request or a timeout.
+ * It has the current time, and collects the records and responses that result. */
 struct step {
     struct transactions *ts;
     struct step_time now;
     struct step_effects *fx;
-    /* Of an InitProducerId or EndTxn; else NULL. Partitions are mostly added by brokers, so that changes no owner. */
+    /* The user of an InitProducerId or EndTxn request, who becomes the owner of the transactional id;
+     * otherwise NULL. Adding partitions changes no owner, because it is mostly brokers that add them. */
     struct account *user;
 };
 
 /* ---- transactions.c ---- */
 
 struct transaction *transaction_find(const struct transactions *ts, struct slice id);
-size_t transaction_size(const struct transaction *t); /* what its owner is charged */
-/* Adds a record with the id's new state to the step. v == NULL: deletes the id. */
+/* Returns the bytes that the transactional id counts for in its owner's account. */
+size_t transaction_size(const struct transaction *t);
+/* Adds a record with the transactional id's new state to the step. With v == NULL, the record is a tombstone
+ * that deletes the id. */
 void transaction_add_record(struct step *s, struct slice id, const struct TransactionLogValue *v);
-/* Responds when all in-sync replicas have everything that the response depends on. E_OK: `out` is
- * filled in. */
+/* Responds to `r` when all in-sync replicas have every record that the response depends on. With E_OK, the
+ * caller must have filled in r->out. */
 void transaction_respond(struct step *s, struct step_request *r, enum err err);
 /* Responds at once, for responses that don't depend on stored state. */
 void transaction_respond_now(struct step *s, struct step_request *r, enum err err);
@@ -84,7 +90,8 @@ void transaction_respond_now(struct step *s, struct step_request *r, enum err er
 void transaction_init_producer(struct step *s, struct step_request *r);
 void transaction_add_partitions(struct step *s, struct step_request *r);
 void transaction_end(struct step *s, struct step_request *r);
-void transaction_complete(struct step *s, struct transaction *t); /* all markers are written */
+/* Ends the transaction, once all its markers are written. */
+void transaction_complete(struct step *s, struct transaction *t);
 void transaction_time_out(struct step *s, struct transaction *t);
 
 /* ---- partitions.c ---- */
@@ -92,11 +99,14 @@ void transaction_time_out(struct step *s, struct transaction *t);
 typedef struct AddPartitionsToTxnRequest_AddPartitionsToTxnTopic added_topic;
 
 bool transaction_has_partition(const struct TransactionLogValue *v, struct slice topic, int32_t partition);
-/* Adds partitions to those of v, with memory from `a`. false: v had them all. */
+/* Adds partitions to the transaction's record `v`, with memory from `a`. Returns false if `v` had all those
+ * partitions already. */
 bool transaction_add(struct arena *a, struct TransactionLogValue *v, const added_topic *topics, int32_t n);
-/* The size of a copy, which includes TRANSACTION_MARKER_BYTES for each partition. */
+/* Returns the size of the block that transaction_copy_partitions() makes for `v`. The size includes
+ * TRANSACTION_MARKER_BYTES for each partition. */
 size_t transaction_partitions_size(const struct TransactionLogValue *v);
-/* Gives v a copy of its partitions in one block, which is returned. */
+/* Copies the partition lists of `v` into one block from `heap`, and makes `v` point to the copy. Returns the
+ * block. */
 void *transaction_copy_partitions(struct heap *heap, struct TransactionLogValue *v);
 
 /* ---- describe.c ---- */

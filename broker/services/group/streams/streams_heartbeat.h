@@ -1,11 +1,15 @@
-/* The core's `out` for a StreamsGroupHeartbeat. The core can't create topics, so it leaves that to the handler. */
+/* What the group coordinator returns for a StreamsGroupHeartbeat: the response, and the internal topics that
+ * are missing. The coordinator's logic does no I/O and can't create topics, so the request's handler creates
+ * them. */
 #pragma once
 #include "proto/schema/CreateTopics.h"
 #include "proto/schema/StreamsGroupHeartbeat.h"
 
 struct streams_heartbeat_result {
-    struct StreamsGroupHeartbeatResponse response; /* first, so that group_refuse() can fill it */
-    /* These begin as zeros, and are void if the response has an error. */
-    struct CreateTopicsRequest missing; /* the internal topics that the topology lacks */
-    struct slice *missing_detail;       /* the text in the response that names them */
+    /* Must come first, so that group_refuse() can fill it in. */
+    struct StreamsGroupHeartbeatResponse response;
+    /* The next two fields begin zeroed. Ignore them if the response has an error. */
+    /* The internal topics that the topology needs, but that don't exist. */
+    struct CreateTopicsRequest missing;
+    struct slice *missing_detail; /* points to the text in the response that names the missing topics */
 };

@@ -1,8 +1,11 @@
-/* What streams groups (KIP-1071) add to membership.h. Their members are assigned tasks in place of partitions.
+/* The state that streams groups (KIP-1071) have in addition to that of membership.h. The members of a streams
+ * group are assigned tasks in place of partitions.
  *
- * Always: 1. Each task in a member's assignments and offsets belongs to a subtopology of the group's topology.
+ * Always: 1. Each task in a member's assignments and offsets belongs to a subtopology of the group's
+ *            topology.
  *         2. A task is active on one member at a time.
- *         3. A member gets no copy of a task while another member of its process has one: they share a state directory. */
+ *         3. A member gets no copy of a task while another member of the same process has a copy, because
+ *            both use one state directory. */
 #pragma once
 #include "broker/services/group/membership.h"
 #include "broker/services/group/streams/streams_topology.h"
@@ -17,33 +20,37 @@ enum {
     STREAMS_TOPOLOGY_RECORD = 23,
 };
 
-/* What an assignment depends on, apart from the members. If it changes, the group gets a new epoch. */
+/* The inputs of a streams group's assignment, apart from the members. If any of them changes, the group gets
+ * a new epoch. */
 struct streams_basis {
     int64_t topics_hash;
-    int32_t ready_topology; /* the topology's epoch if it is ready; else -1 */
+    int32_t ready_topology; /* the topology's epoch if the topology is ready; otherwise -1 */
     int32_t standbys;
 };
 
 struct streams_group {
-    struct arena arena;        /* of the topology */
-    struct topology *topology; /* NULL: the log lacks its record */
-    uint32_t images;           /* groups.images when the topology was last resolved */
+    struct arena arena;        /* memory of the topology */
+    struct topology *topology; /* NULL if the log lacks the topology's record */
+    /* groups.images when the topology was last compared with the cluster's topics. */
+    uint32_t images;
     struct streams_basis basis;
 
-    /* These aren't stored, as in Kafka. */
+    /* The remaining fields aren't stored in the log, and Kafka doesn't store them either. */
     int64_t delayed_until;    /* no assignment is computed before this time */
-    int32_t endpoints_epoch;  /* changes with the members' endpoints and their tasks */
+    int32_t endpoints_epoch;  /* changes whenever the members' endpoints or their tasks change */
     bool endpoint_removed;    /* the next heartbeat raises endpoints_epoch */
-    struct slice shutdown_by; /* the member that asked the application to shut down; null: none */
+    struct slice shutdown_by; /* the member that asked the application to shut down; null if none did */
 };
 
 struct streams_member {
-    struct arena arena; /* of `stored` */
+    struct arena arena; /* memory of `stored` */
     struct StreamsGroupMemberMetadataValue stored;
-    struct task_offsets offsets, end_offsets; /* as it last reported them; not stored */
+    /* The tasks' offsets as the member last reported them; not stored in the log. */
+    struct task_offsets offsets, end_offsets;
 };
 
-/* Each message and record has its own type for a list of tasks. This fills such an array with the tasks that have one role. */
+/* Fills `array`, a list of tasks in a message or record, with those of `tasks` that have the given role. It
+ * is a macro because each message and record has its own type for such a list. */
 #define TASKS_TO_IDS(arena, topology, tasks, role, Type, array)                                              \
     do {                                                                                                     \
         struct assignment rest_ = tasks_with_role(tasks, role);                                              \
@@ -61,7 +68,8 @@ struct streams_member {
 void streams_record_topology(struct step *s, struct slice group);
 void streams_record_group(struct step *s, struct slice group, int32_t epoch, struct streams_basis basis);
 void streams_record_end(struct step *s, const struct group *g);
-/* Returns the group's topology, resolved with the current image, or NULL. */
+/* Returns the group's topology, with its numbers of partitions and tasks derived from the current metadata.
+ * Returns NULL if the group has no topology. */
 const struct topology *streams_topology_of(const struct groups *gs, const struct modern_group *mg);
 extern const struct membership_type streams_membership;
 
@@ -71,6 +79,7 @@ void streams_appended(struct step *s, enum err err);
 
 /* ---- streams_describe.c ---- */
 
-/* Tells a member which endpoint serves which partitions, for interactive queries. */
+/* Puts into the heartbeat's response which member's endpoint serves which partitions. Kafka Streams needs
+ * that for interactive queries. */
 void streams_put_endpoints(const struct topology *t, struct modern_member *const *members, int32_t n,
                            struct step_request *r);

@@ -1,4 +1,6 @@
-/* What the files of the REST API share. */
+/* The structs and functions that the files of the schema registry's REST API share. An "exchange" is one HTTP
+ * request with its response. A "call" is a request that this broker sends to the registry's coordinator for
+ * an exchange. */
 #pragma once
 #include "base/compression/unpacker.h"
 #include "base/fairness/fair_cache.h"
@@ -11,18 +13,22 @@
 
 typedef struct RegistryResponse_Entry registry_entry;
 
-/* The coordinator's responses for ids. An id never means another schema, so no response is too old to be right. */
+/* A cache of the coordinator's responses to look-ups by schema id. An id never comes to mean another schema,
+ * so even an old response has the right schema. */
 struct response_cache {
-    struct map entries; /* a look-up → its response */
+    struct map entries; /* look_up_key() → the coordinator's response */
     struct fair_cache shares;
     struct uuid topic_id;
-    int64_t outage_until; /* the coordinator has just failed, so until then nobody waits for what is cached */
-    int64_t deleted_at;   /* of the last deletion through this broker. No older response is fresh */
+    /* After the coordinator has failed, cached look-ups don't wait for the coordinator until this time. */
+    int64_t outage_until;
+    /* The time of the last deletion through this broker; no older response counts as fresh. */
+    int64_t deleted_at;
 };
 
 struct registry_rest {
     struct net_loop *net;
-    struct unpacker *workers; /* not the node's, so that no schema delays a produce */
+    /* Runs the work on schemas; separate from the node's, so that no schema delays a Produce request. */
+    struct unpacker *workers;
     struct client_log log;
     struct response_cache cache;
     uint64_t seed;
@@ -56,80 +62,98 @@ enum rest_parameter {
     REST_PARAMETERS
 };
 
-/* http_route.data */
+/* The details of one route of the REST API. http_route.data points to this struct. */
 struct rest_route {
-    /* On the subject's topic. Without a subject: on the cluster, but OP_DESCRIBE needs nothing. */
+    /* The ACL operation that the route needs on the subject's topic. A request without a subject needs the
+     * operation on the cluster instead, except that OP_DESCRIBE then needs no ACL. */
     enum acl_operation right;
     enum registry_op operation;
     exchange_fn begin;
-    void (*write)(struct exchange *x, const registry_entry *e); /* adds a result to the response */
-    uint32_t parameters; /* a bit for each enum rest_parameter that takes effect */
+    void (*write)(struct exchange *x, const registry_entry *e); /* adds one result to the response */
+    uint32_t parameters; /* a bit for each enum rest_parameter that takes effect on this route */
 };
 
-/* One request and its response. It lies in the request's arena. */
+/* One HTTP request to the schema registry, and its response. The struct is allocated in the request's
+ * arena. */
 struct exchange {
     struct registry_rest *rest;
     struct http_request *http;
     const struct rest_route *route;
     struct caller_identity caller;
-    /* The user for whom a service sends the request, and whose rights it needs too. principal NULL: there is none. */
+    /* If a service sends the request on behalf of a user, this is that user. The request then needs the
+     * permissions of both. Otherwise served.principal is NULL. */
     struct caller_identity served;
     struct registry_call call;
-    struct arena call_arena; /* has only the last response */
+    struct arena call_arena; /* holds only the coordinator's last response */
     struct unpack_job job;
     exchange_fn work, then;
-    struct slice cache_key; /* null: the response isn't cached */
+    struct slice cache_key; /* null if the response isn't to be cached */
     bool is_from_cache;
-    struct slice parameters[REST_PARAMETERS]; /* null: it is missing, or the route doesn't list it */
-    bool wants_format; /* the schema may have to be printed in another way, which needs its imports */
+    /* The query's parameters; null if one is missing, or the route doesn't list it. */
+    struct slice parameters[REST_PARAMETERS];
+    /* The client may want the schema printed in another format, which needs the schemas that it refers to. */
+    bool wants_format;
 
-    /* The response. With a status it is an error. */
+    /* The response. If `status` is set, the response is an error. */
     int status;
     const char *message;
     struct bytes body;
     struct json json;
 
-    int64_t to_skip, to_list; /* of a list's items */
-    registry_entry result;    /* its id is 0 while there is none */
+    int64_t to_skip, to_list; /* for paging: how many items of a list to skip, and how many to list */
+    registry_entry result;    /* its id is 0 while there is no result */
 
-    /* The schema in the request's body. */
+    /* The next fields concern the schema in the request's body. */
     struct references references;
-    bool copies_latest;              /* the body has none, so it is that of the latest version */
-    VECTOR(const char *) objections; /* why it isn't compatible */
+    bool copies_latest;              /* the body has no schema, so the latest version's schema is used */
+    VECTOR(const char *) objections; /* why the schema isn't compatible */
     int n_comparisons;
 };
 
-/* ---- exchange.c. The first three end the request with its error, if it has one before or after their work ---- */
+/* ---- exchange.c. If the exchange has an error before or after their work, the first three functions respond
+ * with that error ---- */
 
 void exchange_call(struct exchange *x, exchange_fn then); /* sends x->call.in to the coordinator */
 void exchange_work(struct exchange *x, exchange_fn work, exchange_fn then); /* `work` runs in the pool */
 void exchange_respond(struct exchange *x);
-/* Like exchange_call(), but takes a response from the cache if it is younger than `fresh_ms`, or if there is no coordinator. */
+/* Like exchange_call(), but uses a cached response of the coordinator if that is younger than `fresh_ms`, or
+ * if there is no coordinator. */
 void exchange_call_cached(struct exchange *x, int64_t fresh_ms, exchange_fn then);
-struct slice look_up_key(struct http_request *r, int32_t skip); /* in the cache */
-void exchange_serve(struct http_request *r);                    /* for each route */
-/* Sets the error, unless there is one. Returns false. */
+/* Returns the request's key in the response cache. */
+struct slice look_up_key(struct http_request *r, int32_t skip);
+void exchange_serve(struct http_request *r); /* the handler of every route */
+/* Sets the error with which the request will be answered, unless an error is set already. Always returns
+ * false. */
 bool exchange_fail(struct exchange *x, enum registry_status status, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 bool exchange_may_see(const struct exchange *x, struct slice subject);
-/* A null subject is the cluster. */
+/* Returns true if the client has the ACL operation `right` on the subject's topic. With a null subject, the
+ * operation is checked on the cluster. */
 bool exchange_authorize(struct exchange *x, enum acl_operation right, struct slice subject);
-const registry_entry *exchange_first_result(const struct exchange *x); /* NULL: the response has none */
+/* Returns NULL if the coordinator's response has no result. */
+const registry_entry *exchange_first_result(const struct exchange *x);
 
 /* ---- parameters.c ---- */
 
-bool exchange_read_parameters(struct exchange *x); /* false, with the error */
+/* After a bad parameter, sets the exchange's error and returns false. */
+bool exchange_read_parameters(struct exchange *x);
 bool exchange_flag(const struct exchange *x, enum rest_parameter p);
-/* For one that may be repeated. `rest` begins as the request's query. */
+/* Iterates over the values of a query parameter that may be repeated. Set `rest` to the request's query
+ * before the first call. */
 bool exchange_next_parameter(struct exchange *x, enum rest_parameter p, struct slice *rest,
                              struct slice *value);
 
 /* ---- audit.c ---- */
 
-bool exchange_may_change(struct exchange *x); /* false, with the error: the audit log is too far behind */
-void exchange_audit_call(struct exchange *x); /* after each call */
+/* Sets the exchange's error and returns false if the audit log is too far behind for another change. */
+bool exchange_may_change(struct exchange *x);
+/* Writes a change to the audit log. Call it after each call to the coordinator. */
+void exchange_audit_call(struct exchange *x);
 
 /* ---- schemas.c ---- */
 
-void serve_posted_schema(struct exchange *x); /* REGISTRY_REGISTER, REGISTRY_LOOK_UP and REGISTRY_CHECK */
-void respond_with_result(struct exchange *x); /* x->result, in the format that the client wants */
+/* Serves the operations that have a schema in their body: REGISTRY_REGISTER, REGISTRY_LOOK_UP and
+ * REGISTRY_CHECK. */
+void serve_posted_schema(struct exchange *x);
+/* Responds with x->result, in the format that the client wants. */
+void respond_with_result(struct exchange *x);

@@ -1,16 +1,20 @@
-/* The schema registry's state, as a pure core of a coordinator (step/step.h). It stores texts, and never parses a schema: the broker that
- * serves the client does that in its pool. So a registration takes two requests:
+/* The state and the decisions of the schema registry: subjects, versions, ids and settings. This is the
+ * "core" of a coordinator, which does no I/O (step/step.h). The core stores schemas as texts, and never
+ * parses one. The broker that serves the client parses and compares schemas, in its thread pool. So a
+ * registration takes two requests to the coordinator:
  *
- *     REGISTER ──► the versions to compare with, and their fingerprint ──► the pool compares ──► REGISTER with that fingerprint
+ *       REGISTER ──► the versions to compare with, and their fingerprint ──► the pool compares ──► REGISTER with that fingerprint
  *
- * If those versions have changed meanwhile, the second request gets the response of a first one.
+ * If those versions have changed meanwhile, the second request is answered like a first one, and the broker
+ * compares again.
  *
- * Memory: each version and setting is charged to the user who wrote it.
+ * Memory: each version and setting counts in the account of the user who wrote it.
  * Always: 1. an id never means two schemas, also after a permanent deletion and compaction
- *         2. a version that another one refers to stays until that one has gone
- *         3. nothing is written after another registry's record, until an operator takes the topic over (records.c)
- *         4. every response waits until what it shows has committed
- *         5. no schema is registered whose GUID means another schema */
+ *         2. a version that another version refers to stays until the referring version has gone
+ *         3. if the topic's last record is from another registry, such as Confluent's, nothing is written
+ *            until an operator takes the topic over (records.c)
+ *         4. every response waits until the records that it shows have committed
+ *         5. no schema is registered whose GUID already means another schema */
 #pragma once
 #include "broker/services/step/step.h"
 #include "config/topic_config.h"
@@ -20,41 +24,68 @@
 enum {
     SUBJECT_LEN_MAX = 500,
     SUBJECT_VERSIONS_MAX = 10000,
-    REFERENCES_MAX = 1000,           /* of one schema; also of one response, with the indirect ones */
-    REFERENCES_TEXT_MAX = 128 << 10, /* the coordinator parses them on its loop */
-    SETTINGS_TEXT_MAX = 128 << 10,   /* the same */
+    /* References of one schema; also of one response, including the indirect references. */
+    REFERENCES_MAX = 1000,
+    /* Bytes of a schema's references; limited because the coordinator parses them on its loop. */
+    REFERENCES_TEXT_MAX = 128 << 10,
+    /* Bytes of a subject's settings; limited because the coordinator parses them on its loop. */
+    SETTINGS_TEXT_MAX = 128 << 10,
     REGISTRY_RESPONSE_MAX = 8 << 20,
     VERSION_LATEST = -1
 };
 
-/* All these numbers are on the wire. The comments name the fields of the request. A version or id of 0 is none, and a null subject stands
- * for the whole registry. A response with HasMore is a page: ask again with NextSubject and NextSkip. */
+/* The operations of a Registry request, which a broker sends to the registry's coordinator. The numbers are
+ * sent on the wire, so they must not change. Each operation's comment names the request fields that it uses.
+ * A version or id of 0 means none, and a null subject stands for the whole registry. A response with HasMore
+ * is one page: ask again with NextSubject and NextSkip. */
 enum registry_op {
-    REGISTRY_LIST, /* Prefix, WithDeleted, LatestOnly, WithText: the versions of all subjects, in order */
-    REGISTRY_LIST_VERSIONS,  /* Subject, WithDeleted */
-    REGISTRY_LIST_REFERRERS, /* Subject, Version, WithDeleted: one version of each schema that refers to it */
-    REGISTRY_GET_VERSION,    /* Subject, Version, WithDeleted, WithImports */
-    REGISTRY_GET_ID, /* Id or Guid, WithDeleted, LatestOnly, WithText, WithImports: its versions. Only the first entry has the text */
-    REGISTRY_GET_IMPORTS, /* References */
-    REGISTRY_LOOK_UP, /* Subject, WithDeleted, and a schema: Type, Text, NormalizedText, Normalize, References, Extras */
-    REGISTRY_CHECK,    /* Subject, Version, References, Extras: what a new schema has to be compatible with */
-    REGISTRY_REGISTER, /* Subject, a schema, Fingerprint, LatestOnly; for an import also Id, Version and Guid */
-    REGISTRY_DELETE,   /* Subject, Version, Permanent */
-    REGISTRY_GET_CONFIG, /* Subject, WithDefaults */
-    REGISTRY_SET_CONFIG, /* Subject, Level, Normalize, Settings (a null removes one); none: it is deleted, and the response has the old values */
-    REGISTRY_GET_MODE,   /* Subject, WithDefaults */
-    REGISTRY_SET_MODE,   /* Subject, Mode, Force; no mode: it is deleted, likewise */
+    /* Lists the versions of all subjects, in order. Fields: Prefix, WithDeleted, LatestOnly, WithText. */
+    REGISTRY_LIST,
+    REGISTRY_LIST_VERSIONS, /* fields: Subject, WithDeleted */
+    /* Lists one version of each schema that refers to the given version. Fields: Subject, Version,
+     * WithDeleted. */
+    REGISTRY_LIST_REFERRERS,
+    REGISTRY_GET_VERSION, /* fields: Subject, Version, WithDeleted, WithImports */
+    /* Lists the versions that have one schema; only the first entry has the schema's text. Fields: Id or
+     * Guid, WithDeleted, LatestOnly, WithText, WithImports. */
+    REGISTRY_GET_ID,
+    REGISTRY_GET_IMPORTS, /* Gets the schemas that the field References refers to. */
+    /* Finds a schema in a subject. Fields: Subject, WithDeleted, and the schema: Type, Text, NormalizedText,
+     * Normalize, References, Extras. */
+    REGISTRY_LOOK_UP,
+    /* Gets the versions with which a new schema has to be compatible. Fields: Subject, Version, References,
+     * Extras. */
+    REGISTRY_CHECK,
+    /* Fields: Subject, a schema as for REGISTRY_LOOK_UP, Fingerprint, LatestOnly. In the mode IMPORT also Id,
+     * Version and Guid. */
+    REGISTRY_REGISTER,
+    REGISTRY_DELETE,     /* fields: Subject, Version, Permanent */
+    REGISTRY_GET_CONFIG, /* fields: Subject, WithDefaults */
+    /* Changes a subject's config. Fields: Subject, Level, Normalize, Settings; a null in Settings removes
+     * that setting. A request without any value deletes the config, and the response has the old values. */
+    REGISTRY_SET_CONFIG,
+    REGISTRY_GET_MODE, /* fields: Subject, WithDefaults */
+    /* Fields: Subject, Mode, Force. A request without a mode deletes the subject's mode, and the response has
+     * the old value. */
+    REGISTRY_SET_MODE,
     REGISTRY_TAKE_OVER,
-    REGISTRY_LIST_IDS, /* Subject: the Ids and Guids of its live versions, if it has any */
-    REGISTRY_FIND_BY_METADATA, /* Subject, Extras, WithDeleted, WithImports: the newest version that has these properties */
+    /* Lists the Ids and Guids of the versions of Subject that aren't deleted, if there are any. */
+    REGISTRY_LIST_IDS,
+    /* Finds the newest version whose metadata has the properties in Extras. Fields: Subject, Extras,
+     * WithDeleted, WithImports. */
+    REGISTRY_FIND_BY_METADATA,
     REGISTRY_OPS
 };
 
 enum entry_role {
     ENTRY_RESULT = 1,
-    ENTRY_IMPORT = 2,    /* another entry or the request refers to it. It follows its own imports */
-    ENTRY_TO_CHECK = 4,  /* the request's schema must be compatible with it, at the response's Level */
-    ENTRY_MAY_EQUAL = 8, /* it may be the request's schema, although the texts differ: see schema_is_same() */
+    /* Another entry, or the request, refers to this entry's schema. The entry comes after the entries that it
+     * refers to itself. */
+    ENTRY_IMPORT = 2,
+    /* The request's schema must be compatible with this entry, at the response's Level. */
+    ENTRY_TO_CHECK = 4,
+    /* This entry may be the same as the request's schema, although the texts differ: see schema_is_same(). */
+    ENTRY_MAY_EQUAL = 8,
 };
 
 enum compatibility {
@@ -78,7 +109,7 @@ enum registry_mode {
 };
 enum normalization { NORMALIZE_UNSET, NORMALIZE_NO, NORMALIZE_YES };
 
-/* Confluent's error_code. Its first three digits are the HTTP status. */
+/* The error_code values of Confluent's REST API. The first three digits of a code are its HTTP status. */
 enum registry_status {
     SR_BAD_REQUEST = 400,
     SR_NOT_FOUND = 404,
@@ -119,31 +150,44 @@ void registry_refuse(struct step_request *r, enum err err);
 void registry_close(void *core, enum err err, struct step_effects *fx);
 int32_t registry_last_id(const struct registry *reg);
 bool registry_has_guid(const struct registry *reg, struct uuid guid);
-bool registry_owns_topic(const struct registry *reg);                /* its last record is weir's */
-void registry_set_records_expire(struct registry *reg, bool expire); /* if they do, it writes none */
-/* If the user of the next request is, only its deletions may write. */
+/* Returns true if weir wrote the last record of the registry's topic. */
+bool registry_owns_topic(const struct registry *reg);
+/* Tells the registry whether retention deletes the records of its topic. While that is so, the registry
+ * writes no records. */
+void registry_set_records_expire(struct registry *reg, bool expire);
+/* Tells the registry whether the user of the next request is over its quota. Such a user's request may write
+ * only if it is a deletion. */
 void registry_set_over_quota(struct registry *reg, bool is_over_quota);
 
 /* ---- the words and the JSON that records and the REST API share (words.c) ---- */
 
-const char *compatibility_name(int level);                   /* NULL: it is unset, or invalid */
-const char *registry_mode_name(int mode);                    /* the same */
-enum compatibility compatibility_by_name(struct slice name); /* unset: there is no such name */
-enum registry_mode registry_mode_by_name(struct slice name); /* the same */
+/* Returns NULL if the level is unset or invalid. */
+const char *compatibility_name(int level);
+/* Returns NULL if the mode is unset or invalid. */
+const char *registry_mode_name(int mode);
+enum compatibility compatibility_by_name(struct slice name); /* Returns COMPAT_UNSET for an unknown name. */
+enum registry_mode registry_mode_by_name(struct slice name); /* Returns MODE_UNSET for an unknown name. */
 enum normalization normalization_of(const struct doc *d);
 bool subject_has_context(struct slice name);
-const char *subject_name_problem(struct slice name);         /* NULL: it is valid */
-bool request_has_settings(const struct RegistryRequest *in); /* if not, SET_CONFIG deletes them */
-/* NULL: it is empty, or no JSON */
+/* Returns why the name is invalid, or NULL if it is valid. */
+const char *subject_name_problem(struct slice name);
+/* Returns true if the request has any value of a config. A SET_CONFIG request without one deletes the
+ * config. */
+bool request_has_settings(const struct RegistryRequest *in);
+/* Parses settings that are stored as JSON. Returns NULL if the text is empty, or isn't JSON. */
 const struct doc *settings_parse_object(struct arena *a, struct slice text);
-/* For a member of PUT /config besides the level and `normalize`. Returns the end of a sentence, or NULL if the member is valid. */
+/* Checks one member of the JSON body of PUT /config, other than the compatibility level and `normalize`.
+ * Returns NULL if the member is valid. Otherwise returns the problem, worded as the end of a sentence. */
 const char *setting_problem(struct arena *a, const struct doc *member);
 
-/* The results lie in the arena of `w`. False: see schema_why(). Without references, the document is NULL and the text is empty. */
+/* These two functions read a schema's references, from a JSON list or from its text. The results are in the
+ * arena of `w`. After false, schema_why() has the reason. For a schema without references, `list` is NULL or
+ * `text` is empty. */
 bool references_read(struct schema_work *w, const struct doc *list, struct references *out);
 bool references_parse(struct schema_work *w, struct slice text, struct references *out);
 struct slice references_text(const struct references *all, struct arena *a);
 
-/* These write members of an object: subject, version and id; schemaType, references, metadata, ruleSet and schema. */
+/* These two functions write the members of a JSON object for one version. entry_write_place() writes subject,
+ * version and id. entry_write_schema() writes schemaType, references, metadata, ruleSet and schema. */
 void entry_write_place(struct json *j, const struct RegistryResponse_Entry *e);
 void entry_write_schema(struct json *j, const struct RegistryResponse_Entry *e);

@@ -1,4 +1,9 @@
-/* What the files of the registry's core share. Only records.c changes the state, through subjects.c. */
+/* The structs and functions that the files of the schema registry's coordinator share. Only records.c changes
+ * the state, through subjects.c.
+ *
+ * An "entry" is one version of a subject, in the form that a response has. A "contract" is a schema's
+ * metadata and rule set (schema/contract.h). The "imports" of a schema are the versions that it refers to. A
+ * "step" is the handling of one request. */
 #pragma once
 #include "base/check.h"
 #include "broker/services/registry/state/registry.h"
@@ -10,45 +15,50 @@
 
 typedef struct RegistryResponse_Entry registry_entry;
 
-enum { ITEM_BYTES = 512 }; /* what a version or a setting takes besides its texts */
+enum { ITEM_BYTES = 512 }; /* the memory that a version or a setting takes besides its texts */
 
 struct charge {
-    struct account *owner; /* NULL: nothing is charged */
+    struct account *owner; /* the account in which `bytes` count; NULL if they count in none */
     size_t bytes;
 };
 
 struct content_hash {
-    uint64_t text[2]; /* of the type, the text and the references */
+    uint64_t text[2]; /* hash of the schema's type, text and references */
     uint64_t contract;
 };
 
-/* All that a request compares of a version's metadata and rules, as hashes. So no request has to parse those of each version. */
+/* Hashes of a version's metadata and rules (its "contract"), with everything that a request needs to compare.
+ * So no request has to parse the metadata and rules of each version. */
 struct contract_digest {
-    uint64_t whole, unnumbered; /* the second is without the property confluent:version */
-    int32_t number;             /* that property; 0: there is none */
+    /* Hashes of the whole contract; `unnumbered` leaves out the property confluent:version. */
+    uint64_t whole, unnumbered;
+    int32_t number; /* the property confluent:version; 0 if it is missing */
     bool has_metadata;
     int n_properties;
     struct property_digest {
         uint64_t name, value;
-    } * properties; /* by name */
+    } * properties; /* sorted by `name` */
 };
 
-/* What an id means. It is one block of the heap, and lasts as long as it has a version. */
+/* The schema that one schema id stands for. The struct is one block of the heap, and exists as long as some
+ * subject has a version with this id. */
 struct stored_schema {
     int32_t id;
     enum schema_type type;
     struct slice text, references_text;
-    struct slice extras; /* the metadata and rules, spelled as in the id's first record */
+    struct slice extras; /* the metadata and rules, as JSON text exactly as in the id's first record */
     struct contract_digest contract;
-    struct uuid guid; /* zero: the system's policy forbids MD5 */
-    /* an import may give one schema several ids. The lowest comes first */
+    struct uuid guid; /* zero if the system's crypto policy forbids MD5 */
+    /* The next schema with the same GUID, in the order of their ids. An import in the mode IMPORT may give
+     * one schema several ids. */
     struct stored_schema *next_of_guid;
     struct content_hash hash;
     struct schema_summary summary;
-    struct list versions;  /* subject_version.of_schema */
-    struct list referring; /* in registry.referring, if it has references */
+    struct list versions;  /* the versions that have this schema, linked by subject_version.of_schema */
+    struct list referring; /* in registry.referring, if the schema has references */
     int n_references;
-    struct reference references[]; /* without their names */
+    /* The versions that the schema refers to; the references' names aren't kept here. */
+    struct reference references[];
 };
 
 struct subject_version {
@@ -58,13 +68,15 @@ struct subject_version {
     struct stored_schema *schema;
     struct list of_schema;
     struct charge charge;
-    uint64_t imported_by; /* the number of the last request that has got it as an import */
+    /* The number of the last request whose response has this version as a referenced schema. */
+    uint64_t imported_by;
 };
 
 struct subject_config {
     enum compatibility level;
     enum normalization normalize;
-    struct slice further; /* as settings_text() returns them; a subject has its own copy */
+    /* The other settings, as text from settings_text(); each subject has its own copy. */
+    struct slice further;
 };
 
 enum further_setting {
@@ -83,32 +95,35 @@ enum further_setting {
 };
 
 struct further_settings {
-    const struct doc *v[FURTHER_SETTINGS]; /* NULL: it isn't set */
+    const struct doc *v[FURTHER_SETTINGS]; /* NULL for a setting that isn't set */
 };
 
-/* It lasts as long as it has a version or a setting. */
+/* A subject of the schema registry. The struct exists as long as the subject has a version or a setting. */
 struct subject {
     struct pval pval;
     struct slice name;
-    VECTOR(struct subject_version *) versions; /* by number */
+    VECTOR(struct subject_version *) versions; /* sorted by version number */
     struct subject_config config;
     enum registry_mode mode;
     struct charge config_charge, mode_charge;
 };
 
-/* Another registry's record of a version that compaction keeps, although it may no longer count: its key is spelled in an older way, its
+/* A version's record that another registry, such as Confluent's, has left in the topic. Compaction keeps the
+ * record, although it may no longer count, for one of three reasons: its key is spelled in an older way, its
  * version was cleared without a tombstone, or its id means another schema. */
 struct stray_record {
     struct slice key, subject;
     int32_t number;
-    int32_t ambiguous_id; /* 0: it isn't */
+    int32_t ambiguous_id; /* the record's id if that means another schema; otherwise 0 */
 };
 
-/* The highest ids so far. */
+/* The highest schema ids so far. */
 struct last_ids {
     int32_t used;
-    int32_t deleted;   /* permanently */
-    int32_t inherited; /* from another registry. Only release 0.3.0 needs it, after going back */
+    int32_t deleted; /* the highest id that was deleted permanently */
+    /* The highest id when weir took the topic over from another registry; only release 0.3.0 needs it, after
+     * a downgrade. */
+    int32_t inherited;
 };
 
 enum topic_owner { OWNED_BY_NOBODY, OWNED_BY_WEIR, OWNED_BY_OTHER };
@@ -120,50 +135,57 @@ struct registry {
     size_t memory_max;
     struct pmap subjects;
     struct free_list free_list;
-    struct subject global;              /* has the settings of the whole registry */
+    struct subject global;              /* a pseudo-subject with the settings of the whole registry */
     struct map by_id, by_hash, by_guid; /* → struct stored_schema */
-    struct map strays;                  /* by key */
+    struct map strays;                  /* struct stray_record, by the record's key */
     struct list referring;
     struct last_ids last_ids;
     enum topic_owner owner;
     bool records_expire, is_over_quota;
     uint64_t n_requests;
-    struct arena scratch; /* for one record */
+    struct arena scratch; /* memory for applying one record */
 };
 
-/* The metadata and rules of a request with a schema. */
+/* The metadata and rules (the "contract") of a request with a schema: those that the request names, and those
+ * that a new version would get. */
 struct contract_plan {
-    const struct subject_version *latest;    /* the live version that a new one inherits from; NULL: none */
-    struct contract next;                    /* for a new version */
-    bool gets_number;                        /* and that version's number as confluent:version */
-    struct contract_digest named, inherited; /* what the request names, and `next` */
-    uint64_t group; /* the name of the compatibility group's property; 0: there are no groups */
+    /* The subject's latest undeleted version, from which a new version inherits; NULL if there is none. */
+    const struct subject_version *latest;
+    struct contract next; /* the metadata and rules that a new version would get */
+    /* A new version also gets its version number as the property confluent:version. */
+    bool gets_number;
+    /* Hashes of the contract that the request names, and of `next`. */
+    struct contract_digest named, inherited;
+    /* Hash of the name of the property that divides versions into compatibility groups; 0 if there are no
+     * groups. */
+    uint64_t group;
 };
 
-/* One request. */
+/* The context of one request to the registry's coordinator, while the request is decided. */
 struct registry_step {
     struct registry *reg;
     const struct RegistryRequest *in;
     struct RegistryResponse *out;
-    struct subject *subject; /* of the request; NULL: it doesn't exist */
-    const char *name;        /* its name, for messages */
-    struct arena *arena;     /* of the response */
+    struct subject *subject; /* the request's subject; NULL if it doesn't exist */
+    const char *name;        /* the subject's name, for error messages */
+    struct arena *arena;     /* memory for the response */
     VECTOR(registry_entry) entries;
-    size_t bytes; /* of those */
+    size_t bytes; /* the size of `entries` */
     int n_imports;
     struct account *user;
     struct contract_plan contract;
-    struct last_ids last_ids; /* after this step */
+    struct last_ids last_ids; /* the highest ids as they will be after this request */
     struct step_effects *fx;
     int64_t wall_ms;
 };
 
-/* ---- subjects.c. A null name is that of registry.global ---- */
+/* ---- subjects.c. A null subject name stands for registry.global ---- */
 
 struct subject *subject_find(struct registry *reg, struct slice name);
 struct subject *subject_open(struct registry *reg, struct slice name);
 void subject_drop_if_empty(struct registry *reg, struct subject *s);
-/* Accepts VERSION_LATEST, and NULL for the subject. Returns NULL if there is no such version. */
+/* Returns the subject's version with that number, or NULL if there is no such version. `number` may be
+ * VERSION_LATEST, and `s` may be NULL. */
 struct subject_version *version_find(const struct subject *s, int32_t number, bool with_deleted);
 struct stored_schema *stored_schema_find(const struct registry *reg, int32_t id);
 struct stored_schema *stored_schema_of_guid(const struct registry *reg, struct uuid guid);
@@ -171,8 +193,9 @@ struct content_hash entry_hash(const struct registry *reg, const registry_entry 
                                const struct contract_digest *contract);
 bool stored_schema_is(const struct stored_schema *schema, struct content_hash hash);
 size_t entry_bytes(const registry_entry *e);
-registry_entry entry_of_version(const struct subject_version *v); /* its texts are lent */
-/* Adds or replaces a version. NULL: its id means another schema. */
+/* Returns the version as an entry for a response. The entry's texts aren't copied. */
+registry_entry entry_of_version(const struct subject_version *v);
+/* Adds or replaces a version of a subject. Returns NULL if the version's id already means another schema. */
 struct subject_version *version_put(struct registry *reg, const registry_entry *e,
                                     const struct references *references,
                                     const struct contract_digest *contract);
@@ -182,26 +205,32 @@ void charge_set(struct registry *reg, struct charge *c, struct slice owner, size
 /* ---- settings.c ---- */
 
 struct further_settings settings_parse(struct arena *a, struct slice text);
-/* Takes the members of `changes`. A null removes a setting, and so does a value that weir doesn't have. */
+/* Copies the members of the JSON object `changes` into the settings `all`. A null removes a setting, and so
+ * does a value that weir doesn't support. */
 void settings_apply(struct arena *a, struct further_settings *all, const struct doc *changes);
 struct slice settings_text(struct arena *a, const struct further_settings *all);
 void settings_write_record(struct json *j, const struct further_settings *all);
-struct further_settings step_settings(const struct registry_step *s); /* with those of the registry */
+/* Returns the settings of the request's subject, combined with those of the whole registry. */
+struct further_settings step_settings(const struct registry_step *s);
 
 /* ---- contracts.c ---- */
 
 struct contract_digest contract_digest_of(const struct registry *reg, struct arena *a,
                                           const struct contract *c);
-/* True if `d` has metadata, with all properties of `part`. */
+/* Returns true if the contract `d` has metadata, and that metadata has all properties of `part` with the same
+ * values. */
 bool contract_digest_includes(const struct contract_digest *d, const struct contract_digest *part);
-/* As Confluent computes it: the MD5 of the text, the references, the metadata and the rules. */
+/* Computes a schema's GUID as Confluent does: the MD5 of the text, the references, the metadata and the
+ * rules. */
 struct uuid entry_compute_guid(struct schema_work *w, const registry_entry *e);
 
-void step_plan_contract(struct registry_step *s); /* call it before the next three */
+/* Fills in s->contract. Call it before the next three functions. */
+void step_plan_contract(struct registry_step *s);
 enum contract_match { CONTRACT_DIFFERS, CONTRACT_AS_INHERITED, CONTRACT_AS_NAMED };
 enum contract_match step_match_contract(const struct registry_step *s, const struct subject_version *v);
 bool step_shares_group(const struct registry_step *s, const struct subject_version *v);
-/* For a new version that has its number. False: the request is refused. */
+/* Gives the new version `e` its metadata and rules, and their hashes in `digest`. e->version must be set.
+ * Returns false, and refuses the request, if the resulting metadata and rules are invalid. */
 bool step_give_contract(struct registry_step *s, registry_entry *e, struct contract_digest *digest);
 
 /* ---- records.c: each adds a record to the step ---- */
@@ -209,9 +238,12 @@ bool step_give_contract(struct registry_step *s, registry_entry *e, struct contr
 void record_version(struct registry_step *s, const registry_entry *e, const struct account *owner);
 void record_version_removal(struct registry_step *s, const struct subject_version *v);
 void record_tombstone(struct registry_step *s, struct slice key);
-void record_subject_deletion(struct registry_step *s, int32_t last_version); /* 0: a tombstone */
-void record_config(struct registry_step *s, struct subject_config config);   /* all unset: a tombstone */
-void record_mode(struct registry_step *s, enum registry_mode mode);          /* the same */
+/* With last_version 0, the record is a tombstone. */
+void record_subject_deletion(struct registry_step *s, int32_t last_version);
+/* If nothing in `config` is set, the record is a tombstone. */
+void record_config(struct registry_step *s, struct subject_config config);
+/* With MODE_UNSET, the record is a tombstone. */
+void record_mode(struct registry_step *s, enum registry_mode mode);
 void record_ownership(struct registry_step *s);
 
 /* ---- reads.c. Each function that returns false or NULL has refused the request ---- */
@@ -221,13 +253,16 @@ bool step_refuse(struct registry_step *s, enum registry_status status, const cha
 enum entry_detail { WITHOUT_TEXT, WITH_TEXT, WITH_IMPORTS };
 bool step_add_entry(struct registry_step *s, const struct subject_version *v, int roles,
                     enum entry_detail detail);
-/* Adds what the request refers to, and replaces VERSION_LATEST in *references. */
+/* Adds the versions that the request's schema refers to to the response. Parses the request's references into
+ * *references, with VERSION_LATEST replaced by the actual version. */
 bool step_add_request_imports(struct registry_step *s, struct references *references);
 bool step_need_subject(struct registry_step *s, bool with_deleted);
 struct subject_version *step_need_version(struct registry_step *s, bool with_deleted);
-struct subject_config step_config(const struct registry_step *s); /* with the defaults */
-enum registry_mode step_mode(const struct registry_step *s);      /* the same */
-/* Number 0: any version. */
+/* Returns the config of the request's subject, with defaults for what isn't set. */
+struct subject_config step_config(const struct registry_step *s);
+/* Returns the mode of the request's subject, or the default if none is set. */
+enum registry_mode step_mode(const struct registry_step *s);
+/* Returns true if the schema refers to version `number` of `subject`. The number 0 stands for any version. */
 bool stored_schema_refers_to(const struct stored_schema *schema, struct slice subject, int32_t number);
 
 void list_all_subjects(struct registry_step *s);

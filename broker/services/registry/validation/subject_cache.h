@@ -1,12 +1,17 @@
-/* The schema ids of the subjects whose topics check their records. A subject's ids are fetched all at once, so what a producer sends
- * adds nothing to the cache.
+/* Caches the schema ids of subjects, for topics that validate the schema id of each produced record. All ids
+ * of a subject are fetched from the registry at once, so the ids that a producer sends add nothing to the
+ * cache. A "use" is one request's access to a cached subject. A "refresh" fetches the subject's ids again.
  *
- * Loop:   each loop with connections has its own cache. Any thread may read `ids` of a use, except during subject_refresh().
- * Memory: about SUBJECT_CACHE_BYTES, besides the subjects that are in use. The user who has the most loses its least recently
- *         used subject (base/fairness/fair_cache.h).
- * Always: 1. the registry is asked for a subject at most once in SUBJECT_ASK_GAP_MS, not counting retries while it isn't available
- *         2. ids are trusted for SUBJECT_TRUST_MS, and beyond that only while the registry doesn't answer
- *         3. a refresh without a problem gives what the registry had at some time after subject_refresh() */
+ * Loop:   each loop with connections has its own cache. Any thread may read `ids` of a use, except during
+ *         subject_refresh().
+ * Memory: about SUBJECT_CACHE_BYTES, besides the subjects that are in use. When the cache is full, the user
+ *         who has the most loses its least recently used subject (base/fairness/fair_cache.h).
+ * Always: 1. the registry is asked for a subject at most once in SUBJECT_ASK_GAP_MS, not counting retries
+ *            while the registry isn't available
+ *         2. cached ids are trusted for SUBJECT_TRUST_MS, and beyond that only while the registry doesn't
+ *            answer
+ *         3. a refresh that succeeds gives the ids that the registry had at some time after the call of
+ *            subject_refresh() */
 #pragma once
 #include "broker/node/node.h"
 #include "broker/node/partition_id.h"
@@ -14,10 +19,11 @@
 
 enum { SUBJECT_CACHE_BYTES = 8 << 20, SUBJECT_ASK_GAP_MS = 50, SUBJECT_TRUST_MS = 3000 };
 
-/* One request's view of a subject. */
+/* One Produce request's access to the cached schema ids of a subject. */
 struct subject_use {
-    struct schema_ids ids; /* before a refresh it is empty if the cached ids are too old */
-    const char *problem;   /* why the refresh has failed; `ids` are then the last known ones */
+    /* The subject's ids; before a refresh, this is empty if the cached ids are too old. */
+    struct schema_ids ids;
+    const char *problem; /* why the refresh has failed, if it has; `ids` then has the last known ids */
     /* private */
     struct cached_subject *subject;
     struct id_list *list;
@@ -26,16 +32,24 @@ struct subject_use {
     struct msg *refreshed;
 };
 
-/* The use and its texts lie in `a`. The subject counts for `user`, and calls to the registry take its turns. */
+/* Begins a request's access to the schema ids of the subject for the topic's keys or values, as `field` says.
+ * The result and its texts are allocated from `a`. The subject counts in the part of the cache that belongs
+ * to `user`, and calls to the registry wait for that user's turn. */
 struct subject_use *subject_use_begin(struct subject_cache *c, struct slice topic, enum record_field field,
                                       uint64_t user, struct arena *a);
-void subject_refresh(struct subject_use *use, struct msg *call); /* returns `call` within about two seconds */
-/* After a refresh: why the subject may have the id, although `ids` lacks it. NULL: the registry has said that it doesn't. */
+/* Fetches the subject's ids from the registry again. The message `call` is returned within about two
+ * seconds. */
+void subject_refresh(struct subject_use *use, struct msg *call);
+/* Call it after a refresh, for an id that use->ids lacks. Returns NULL if the registry has said that the
+ * subject doesn't have the id. Otherwise returns the reason why that is unknown, for example because the
+ * refresh has failed. */
 const char *subject_use_problem(const struct subject_use *use, struct schema_id id);
-void subject_use_end(struct subject_use *use); /* not during a refresh */
+void subject_use_end(struct subject_use *use); /* must not be called during a refresh */
 
-/* A log takes any batch as the first of a new producer. So if that batch was postponed for want of a registry, the later ones must not
- * overtake it. Call this for each batch, in order. False: postpone this one too. */
+/* Keeps a new producer's batches in order while the registry is unavailable. A batch is "postponed" if it
+ * gets a retriable error because its schema ids can't be checked. A log accepts any batch as the first batch
+ * of a new producer. So if the true first batch was postponed, later batches must not overtake it. Call this
+ * for each batch, in order. Returns false if this batch must be postponed too. */
 bool subject_cache_keeps_order(struct subject_cache *c, const struct partition_id *partition,
                                const struct batch_view *head, bool is_postponed, uint64_t user);
 

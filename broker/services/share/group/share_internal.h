@@ -1,5 +1,6 @@
-/* Share groups (KIP-932), as far as the group coordinator keeps them: their members, and which partitions have state at the share
- * coordinator. The records in flight are kept by each partition's leader (share/leader). */
+/* The part of share groups (KIP-932) that the group coordinator keeps: the members, and which partitions have
+ * state at the share coordinator. The records in flight are tracked elsewhere, by each partition's leader
+ * (share/leader). */
 #pragma once
 #include "broker/services/group/membership.h"
 #include "broker/services/group/share_hooks.h"
@@ -14,20 +15,23 @@ enum {
     SHARE_PARTITIONS_RECORD = 15,
 };
 
-/* The partitions that have state at the share coordinator, or may have. Some may belong to topics that have been deleted. */
+/* The partitions for which a share group has state at the share coordinator, or may have state. Some of the
+ * partitions may belong to topics that have been deleted. */
 struct share_progress {
     struct assignment initializing;
     struct assignment initialized;
-    struct assignment deleting; /* whole topics: partition 0 stands for each */
+    /* Topics whose state is being deleted; each topic is listed as its partition 0. */
+    struct assignment deleting;
 };
 
 /* What a share group adds to struct modern_group. */
 struct share_group {
     struct share_progress progress;
-    struct share_task *task; /* NULL: none is running */
+    struct share_task *task; /* the group's running calls to the share coordinator; NULL if there are none */
     int64_t check_due;       /* when to look for partitions to initialize or delete */
-    int64_t restore_due;     /* when to create the states again that the share coordinator has lost */
-    int32_t retry_ms;        /* grows while checks find work */
+    /* When to initialize again the partitions whose state the share coordinator has lost. */
+    int64_t restore_due;
+    int32_t retry_ms; /* the delay before the next check; it grows as long as checks find work */
 };
 
 /* ---- share_members.c ---- */
@@ -37,18 +41,22 @@ void share_remove(struct step *s, struct group *g, struct modern_member *const *
 /* ---- share_type.c ---- */
 
 void share_record_group(struct step *s, struct slice group, int32_t epoch, int64_t topics_hash);
-/* Leaves out topics that don't exist. */
+/* Adds the record that says which partitions of the group have state at the share coordinator. Topics that
+ * don't exist are left out. */
 void share_record_progress(struct step *s, struct slice group, struct share_progress progress);
 
 /* ---- share_progress.c ---- */
 
-/* Schedules share_check(). */
+/* Schedules share_check() for the group at the time `ms`. */
 void share_check_at(struct groups *gs, struct group *g, int64_t ms);
-/* Starts a task if the group has partitions to initialize or topics to delete. */
+/* Starts calls to the share coordinator (share_task.h) if the group has partitions whose state must be
+ * initialized, or topics whose state must be deleted. */
 void share_check(struct step *s, struct group *g);
-/* True if the memory limit lets the group have these partitions, too. */
+/* Returns true if the memory limit lets the group have state for these further partitions. */
 bool share_may_initialize(struct step *s, struct slice group, struct assignment partitions);
-/* These record the intent, and start a task when that record has been appended. `r` may be NULL. mg == NULL: the group is new. */
+/* This function and share_begin_deleting() add a record that says which partitions' state will be initialized
+ * or deleted. When that record has been appended, the calls to the share coordinator start. `r` is the
+ * request that waits for the result, or NULL. `mg` is NULL for a new group. */
 struct share_task *share_begin_initializing(struct step *s, struct slice group, const struct modern_group *mg,
                                             struct assignment partitions, int32_t state_epoch,
                                             struct step_request *r);
@@ -56,11 +64,12 @@ void share_begin_deleting(struct step *s, const struct group *g, struct assignme
                           struct step_request *r);
 void share_task_appended(struct step *s, enum err err);
 void share_task_free(struct groups *gs, struct share_task *task);
-/* The topics that exist and may have state, in the form of share_progress.deleting. */
+/* Returns the existing topics that may have state at the share coordinator. Each topic is listed as its
+ * partition 0, as in share_progress.deleting. */
 struct assignment share_topics_with_state(const struct step *s, const struct share_progress *progress);
 
 /* ---- share_offsets.c ---- */
 
 bool share_defer_deletion(struct step *s, const struct group *g, struct step_request *r);
-/* Responds to the request that has waited for the task. */
+/* Responds to the admin request that has waited for `task`, the calls to the share coordinator. */
 void share_finish_request(struct step *s, const struct group *g, const struct share_task *task);

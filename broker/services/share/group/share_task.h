@@ -1,8 +1,11 @@
-/* Work that a share group needs from the share coordinator. It is the type of step_effects.tasks in broker/services/group/.
+/* A "task" asks the share coordinator to initialize or delete a share group's state for some partitions. The
+ * group coordinator's logic does no I/O, so it only describes the task, in step_effects.tasks, and its caller
+ * carries the task out.
  *
- * Order:  the caller waits until the step's records have committed. Then it calls the share coordinator for each partition, and
- *         passes the results to groups_share_task_done(). A group has one task at a time.
- * Memory: the task is lent until groups_share_task_done() or groups_close(). */
+ * Order:  the caller waits until the step's records have committed. Then it calls the share coordinator for
+ *         each partition, and passes the results to groups_share_task_done(). A group has one task at a time.
+ * Memory: the group coordinator owns the task. The caller may use the task until groups_share_task_done() or
+ *         groups_close(). */
 #pragma once
 #include "broker/services/group/assignor.h"
 #include "broker/services/step/step.h"
@@ -11,16 +14,17 @@ struct groups;
 
 struct share_task {
     struct slice group_id;
-    struct slice owner; /* of the group; null: unknown */
-    bool deletes;       /* the state of the partitions; false: it initializes them */
-    bool restores; /* it initializes only states that are missing; Kafka's share coordinator can't do that */
+    struct slice owner; /* the user who owns the group; null if unknown */
+    bool deletes;       /* true to delete the partitions' state, false to initialize it */
+    /* Initialize only those partitions whose state is missing; Kafka's share coordinator can't do that. */
+    bool restores;
     int32_t state_epoch;
     struct assignment partitions;
-    int64_t *start_offsets; /* for each partition; -1: share.auto.offset.reset applies */
-    enum err *results;      /* for each partition; the caller sets them */
+    int64_t *start_offsets; /* for each partition; with -1, share.auto.offset.reset applies */
+    enum err *results;      /* the result for each partition, which the caller sets */
     /* private */
     struct arena arena;
-    struct step_request *request; /* the admin's request that waits for it; NULL: none */
+    struct step_request *request; /* the admin request that waits for this task; NULL if there is none */
 };
 
 void groups_share_task_done(struct groups *gs, const struct share_task *task, struct step_time now,

@@ -1,14 +1,18 @@
-/* The delivery states of one partition's records, for one share group. A pure core: time arrives as an argument, and the changes that
- * have to be stored leave through in_flight_begin_write().
+/* Tracks the delivery state of each record of one partition, for one share group (KIP-932). This code does no
+ * I/O: the caller passes the time in, and gets the changes that must be stored from in_flight_begin_write().
  *
- *                ┌── release, expired lock ──┐    ┌─ accept ─────────────────────────────────► ACKNOWLEDGED
- *                ▼                           │    │
- *            AVAILABLE ───── acquire ─────► ACQUIRED ─ reject, delivery limit ─► (ARCHIVING) ─► ARCHIVED
- *                └───────────────────────────── skip ──────────────────────────────────────────────▲
+ *                  ┌── release, expired lock ──┐    ┌─ accept ─────────────────────────────────► ACKNOWLEDGED
+ *                  ▼                           │    │
+ *              AVAILABLE ───── acquire ─────► ACQUIRED ─ reject, delivery limit ─► (ARCHIVING) ─► ARCHIVED
+ *                  └───────────────────────────── skip ──────────────────────────────────────────────▲
  *
- * A record that is ACKNOWLEDGED or ARCHIVED is finished, and so are all before `start`. Those from `end` on were never delivered.
- * An acquisition has two steps, because its response may have to wait: in_flight_acquire() reserves records, and in_flight_deliver()
- * starts their locks. Records that were only reserved return without using up an attempt.
+ * A record is "finished" if it is ACKNOWLEDGED or ARCHIVED. All records before the offset `start` are
+ * finished. Records from the offset `end` on were never delivered. The "holder" of an acquired record is the
+ * share session that has acquired the record.
+ *
+ * A fetch acquires records in two steps, because its response may have to wait. in_flight_acquire() reserves
+ * the records, and in_flight_deliver() starts their locks. Records that were only reserved become available
+ * again without using up a delivery attempt.
  *
  * Memory: one range for each run of records with the same state.
  * Always: 1. the ranges aren't empty, and cover the offsets from `start` to `end` in order
@@ -21,47 +25,54 @@
 #include "broker/services/share/leader/share_counts.h"
 #include "broker/services/share/state/share_batch.h"
 
-/* A fetch of whole batches may exceed max_locks to finish its last batch, but by no more records than this. */
+/* A fetch that takes whole batches may exceed delivery_rules.max_locks to finish its last batch, but by at
+ * most this many records. */
 enum { EXTRA_LOCKS_MAX = 10000 };
 
 struct delivery_rules {
     int64_t lock_ms;
-    int64_t max_locks; /* no record is delivered for the first time if it is this far from `start` */
+    /* No record is delivered for the first time if it is this many offsets or more after in_flight.start. */
+    int64_t max_locks;
     int16_t delivery_limit;
     bool may_renew;
-    bool has_dead_letters; /* records that are given up become ARCHIVING */
+    /* The group has a dead-letter topic, so records that are given up become ARCHIVING first. */
+    bool has_dead_letters;
 };
 
 enum range_storage { RANGE_STORED, RANGE_CHANGED, RANGE_WRITING };
 
 struct record_range {
     int64_t first, end;
-    uint64_t holder;      /* the session that has acquired it */
-    uint64_t reservation; /* 0 once it is delivered */
-    int64_t lock_ends_ms; /* 0 until it is delivered */
-    int32_t failed_with;  /* AVAILABLE: how many records its last delivery had */
+    uint64_t holder;      /* the share session that has acquired these records */
+    uint64_t reservation; /* identifies the fetch that has reserved the records; 0 once they are delivered */
+    int64_t lock_ends_ms; /* 0 until the records are delivered */
+    /* In the state AVAILABLE: how many records were in the last, failed delivery of these records. */
+    int32_t failed_with;
     int16_t delivery_count;
-    uint8_t state;    /* enum delivery_state */
-    uint8_t storage;  /* enum range_storage */
-    bool is_rejected; /* ARCHIVING: by a member, and not by the delivery limit */
+    uint8_t state;   /* enum delivery_state */
+    uint8_t storage; /* enum range_storage */
+    /* In the state ARCHIVING: a member rejected the records; false if they reached the delivery limit. */
+    bool is_rejected;
 };
 struct record_ranges {
     VECTOR(struct record_range);
 };
 
-/* Others may read the fields. */
+/* The delivery states of one partition's records, for one share group. Other files may read the fields, but
+ * only in_flight.c changes them. */
 struct in_flight {
     struct heap *heap;
     const struct delivery_rules *rules; /* may change between calls */
     int64_t start, end;
     struct record_ranges ranges;
-    bool has_changes; /* since in_flight_begin_write() */
+    bool has_changes; /* some state has changed since the last in_flight_begin_write() */
     uint64_t last_reservation;
     struct share_counts counts;
 };
 
 void in_flight_init(struct in_flight *f, struct heap *heap, const struct delivery_rules *rules);
-/* Takes over the stored state. What it says of offsets from log_end on is ignored: new records will get those offsets. */
+/* Loads the state that the share coordinator has stored. Stored state for offsets from log_end on is ignored,
+ * because new records will get those offsets. */
 void in_flight_load(struct in_flight *f, int64_t start, const struct share_batch *batches, int n,
                     int64_t log_end);
 void in_flight_drop(struct in_flight *f);
@@ -73,27 +84,35 @@ struct acquired_range {
     int16_t delivery_count;
 };
 
-/* What one fetch gets. The caller sets the first five fields and zeroes the rest. */
+/* The records that one fetch acquires from one partition. The caller sets the first five fields, and zeroes
+ * the rest. */
 struct acquisition {
     struct arena *arena;
     uint64_t holder;
-    int64_t max_records; /* the core lowers it near the delivery limit */
-    int32_t batch_size;  /* once a range of new records is this long, the next batch begins another */
-    bool is_exact;       /* stop at max_records, even inside a batch */
+    int64_t max_records; /* in_flight_acquire() lowers this for records that are near the delivery limit */
+    /* Once an entry of `ranges` has this many new records, the log's next batch begins a new entry. */
+    int32_t batch_size;
+    bool is_exact; /* stop at max_records, even inside a batch */
 
     uint64_t reservation;
     int64_t n_records;
     VECTOR(struct acquired_range) ranges;
 };
 
-/* The first offset from `from` on that can be acquired if the log has it. INT64_MAX: there is none, because of max_locks. */
+/* Returns the first offset, from `from` on, that a fetch could acquire if the log has that offset. Returns
+ * INT64_MAX if max_locks allows no such offset. */
 int64_t in_flight_next_available(const struct in_flight *f, int64_t from);
-/* Reserves the available records of one batch, and returns their number. first <= f->end. The calls for one acquisition ascend. */
+/* Reserves for a fetch the available records of one batch, which has the offsets from `first` to before
+ * `end`. Returns the number of reserved records. `first` must be at most f->end. The calls for one
+ * acquisition must come in the order of their offsets. */
 int64_t in_flight_acquire(struct in_flight *f, struct acquisition *a, int64_t first, int64_t end);
-/* Starts the locks. Returns false if the records have been released meanwhile. */
+/* Starts the locks of the records that `a` has reserved. Returns false if the records have been released
+ * meanwhile. */
 bool in_flight_deliver(struct in_flight *f, const struct acquisition *a, int64_t now_ms);
-void in_flight_cancel(struct in_flight *f, const struct acquisition *a); /* instead of in_flight_deliver() */
-/* Archives the available ones among offsets that have nothing to deliver. first <= f->end. */
+/* Makes reserved records available again. Call it instead of in_flight_deliver(). */
+void in_flight_cancel(struct in_flight *f, const struct acquisition *a);
+/* Skips offsets that have nothing to deliver, such as transaction markers: the available offsets from `first`
+ * to before `end` become ARCHIVED. `first` must be at most f->end. */
 void in_flight_skip(struct in_flight *f, int64_t first, int64_t end);
 
 /* ---- acknowledging ---- */
@@ -102,39 +121,48 @@ enum ack_type { ACK_GAP, ACK_ACCEPT, ACK_RELEASE, ACK_REJECT, ACK_RENEW };
 
 struct ack_batch {
     int64_t first, last;
-    const int8_t *types; /* one for all records, or one for each */
+    const int8_t *types; /* one enum ack_type for all the records, or one for each record */
     int32_t n_types;
 };
 struct acks {
     VECTOR(struct ack_batch);
 };
 
-/* True if the batches ascend without overlap, and have the right number of types, none above max_type. */
+/* Returns true if the acknowledgements are well-formed: their batches ascend without overlap, each batch has
+ * the right number of types, and no type is above max_type. */
 bool acks_are_valid(const struct acks *acks, enum ack_type max_type);
-/* Applies all of the valid `acks`, or none. After an error, *why is a message for the client.
- * E_INVALID_RECORD_STATE: `holder` doesn't hold a record, or may not renew. E_INVALID_REQUEST: a record lies after those in flight. */
+/* Applies the acknowledgements of the session `holder`: either all of them, or none. `acks` must have passed
+ * acks_are_valid(). Returns E_INVALID_RECORD_STATE if the session doesn't hold one of the records, or may not
+ * renew locks. Returns E_INVALID_REQUEST if a record lies after the records in flight. After an error, *why
+ * is a message for the client. */
 enum err in_flight_acknowledge(struct in_flight *f, uint64_t holder, const struct acks *acks, int64_t now_ms,
                                const char **why);
 void in_flight_release_all(struct in_flight *f, uint64_t holder);
-/* Releases the records whose locks have ended. Returns when the next one ends; INT64_MAX: there is none. */
+/* Releases the records whose locks have expired. Returns when the next lock expires, or INT64_MAX if there is
+ * no lock. */
 int64_t in_flight_expire(struct in_flight *f, int64_t now_ms);
 
 /* ---- storing; one write at a time ---- */
 
 struct in_flight_write {
-    VECTOR(struct share_batch); /* those that have changed; the caller drops them, with f->heap */
-    int32_t n_finished;         /* records from `start` on */
+    /* The batches whose state has changed; the caller frees the vector, with f->heap. */
+    VECTOR(struct share_batch);
+    int32_t n_finished; /* how many records from `start` on are acknowledged or archived */
 };
 struct in_flight_write in_flight_begin_write(struct in_flight *f);
-void in_flight_end_write(struct in_flight *f);   /* it has committed */
-void in_flight_write_again(struct in_flight *f); /* the coordinator has forgotten all batches */
+/* Call it when the share coordinator has committed the write. */
+void in_flight_end_write(struct in_flight *f);
+/* Marks all states as changed, so that the next write stores them again. Call it when the share coordinator
+ * has forgotten all batches. */
+void in_flight_write_again(struct in_flight *f);
 
 /* ---- dead letters ---- */
 
-/* The next range that is stored as ARCHIVING, or NULL. Begin with after = NULL. It is valid until the next change. */
+/* Iterates over the ranges of records that need dead letters, which are those stored as ARCHIVING. Begin with
+ * after = NULL. Returns NULL at the end. A range is valid until the next change of `f`. */
 const struct record_range *in_flight_next_dead_letters(const struct in_flight *f,
                                                        const struct record_range *after);
-/* Archives the ARCHIVING records among these offsets. */
+/* Moves the ARCHIVING records from `first` to before `end` to the state ARCHIVED. */
 void in_flight_end_archiving(struct in_flight *f, int64_t first, int64_t end, bool letters_written);
-/* Counts among the records from `start` to `end`. */
+/* Returns how many records between f->start and f->end have this state. */
 int64_t in_flight_count(const struct in_flight *f, enum delivery_state state);

@@ -1,8 +1,9 @@
-/* The client for which a leader calls the share coordinator and writes dead letters. That work takes its turns, and uses its quota. */
+/* Identifies the share consumer on whose behalf a partition's leader calls the share coordinator and writes
+ * dead letters. That work counts against the client's quota, and waits for the turn of the client's user. */
 #pragma once
 #include "metadata/quota.h"
 
 struct share_client {
-    uint64_t user;             /* request_user_hash() */
-    struct quota_client quota; /* without a user: no quota applies */
+    uint64_t user;             /* request_user_hash() of the client's request */
+    struct quota_client quota; /* if this names no user, no quota applies */
 };

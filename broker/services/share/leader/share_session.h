@@ -1,9 +1,13 @@
-/* Share sessions. A session belongs to one member of one group. It remembers the partitions from which the member fetches, and it is the
- * holder of the member's records. It ends with a request of epoch -1, or when the connection that opened it closes. Its records are then
- * released. Other connections of the same user may use it too.
+/* The share sessions of ShareFetch and ShareAcknowledge (KIP-932). A session belongs to one member of one
+ * share group. The session remembers the partitions from which the member fetches, and holds the locks on the
+ * member's records.
  *
- * Loop:   call from the request's loop. A session lives on the serving loop that the hash of its key selects.
- * Memory: the call and what it points to are lent until `done`. */
+ * A session ends with a request of epoch -1, or when the connection that opened it closes. The session's
+ * records are then released. Other connections of the same user may use the session too.
+ *
+ * Loop:   call these functions from the request's loop. A session lives on the serving loop that a hash of
+ *         its group, member and user selects.
+ * Memory: a struct share_session_call, and what it points to, must stay valid until `done`. */
 #pragma once
 #include "broker/node/partition_id.h"
 #include "broker/request/request.h"
@@ -24,15 +28,17 @@ struct share_session_call {
     struct msg call;
     struct slice group_id, member_id;
     int32_t epoch;
-    bool fetches;                          /* it changes the session's partitions, and needs their list */
+    /* The request is a fetch: it changes the session's partitions, and needs their list. */
+    bool fetches;
     struct partition_ids added, forgotten; /* `added` has no duplicates */
 
-    /* Results. E_SHARE_SESSION_NOT_FOUND, E_INVALID_SHARE_SESSION_EPOCH, E_SHARE_SESSION_LIMIT_REACHED */
+    /* The results. `err` may be E_SHARE_SESSION_NOT_FOUND, E_INVALID_SHARE_SESSION_EPOCH or
+     * E_SHARE_SESSION_LIMIT_REACHED. */
     enum err err;
-    struct account *user; /* of the request */
+    struct account *user; /* the account of the request's user */
     uint64_t holder;
-    VECTOR(struct session_partition) partitions; /* sorted */
-    struct arena arena;                          /* has them; the caller takes it over */
+    VECTOR(struct session_partition) partitions; /* the session's partitions, sorted */
+    struct arena arena;                          /* the memory of `partitions`; the caller takes it over */
 
     /* private */
     struct shares *home;
@@ -41,7 +47,8 @@ struct share_session_call {
     const struct conn_binding *connection;
 };
 
-/* Opens the session, or checks and advances its epoch. `done` gets &c->call. */
+/* Opens the member's share session, or checks and advances the epoch of the existing session. Then calls
+ * `done` with &c->call. */
 void share_session_use(struct request *r, struct share_session_call *c, msg_fn done);
-/* Ends the session that `c` has used. */
+/* Ends the share session that share_session_use() has used for `c`. */
 void share_session_close(struct request *r, struct share_session_call *c, msg_fn done);

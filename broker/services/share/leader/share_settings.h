@@ -1,4 +1,5 @@
-/* The settings of a share group that the leaders of its partitions apply: the group's own, within the broker's bounds.
+/* Reads the settings of a share group that a partition's leader applies, such as the lock duration and the
+ * delivery limit. The group's own settings apply, within the bounds that the broker's settings give.
  * Loop: any serving loop. */
 #pragma once
 #include "broker/node/node.h"

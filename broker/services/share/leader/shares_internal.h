@@ -1,4 +1,5 @@
-/* Declarations shared by the files of share/. */
+/* The structs and functions that the files of share/leader share. A "share partition" is one partition as one
+ * share group sees it. share_operation.h defines "operation" and "ticket". */
 #pragma once
 #include "base/call.h"
 #include "base/check.h"
@@ -15,40 +16,45 @@ enum { SESSION_USERS = 4096 };
 
 struct session_counts {
     atomic_int total;
-    atomic_int by_user[SESSION_USERS]; /* by request_user_hash(); a few users may share a count */
+    /* Sessions of each user, indexed by request_user_hash(); a few users may share a count. */
+    atomic_int by_user[SESSION_USERS];
 };
 
 struct shares {
     struct serving_loop *owner;
-    struct heap *heap; /* for what no user pays for */
+    struct heap *heap; /* for memory that counts in no user's account */
     struct account *common;
-    size_t memory_max;     /* of all loops together */
+    size_t memory_max;     /* the memory limit of all loops together */
     struct map groups;     /* group id → struct group_settings */
-    struct map partitions; /* struct share_partition.key */
-    struct map sessions;   /* share_session.c */
+    struct map partitions; /* the share partitions, by struct share_partition.key */
+    struct map sessions;   /* the share sessions that live on this loop (share_session.c) */
     struct dead_letters *dead_letters;
     uint64_t sessions_opened;
-    struct session_counts node_sessions; /* only the first loop's is used, by all loops */
-    int n_holds;                         /* for which a stop waits */
+    /* Counts the node's sessions; all loops use the first loop's copy of this field. */
+    struct session_counts node_sessions;
+    int n_holds; /* pieces of work in progress, for which shares_stop() waits */
     struct msg *stop;
 };
 
-/* A group that has share partitions or operations on this loop. */
+/* The cached settings of a share group that has partitions or requests on this loop. */
 struct group_settings {
     struct slice id;
     int refs;
-    int64_t image_offset; /* at which the settings were read */
+    int64_t image_offset; /* the offset of the metadata image from which the settings were read */
     struct share_settings settings;
-    struct share_client client; /* who sent the latest request */
+    struct share_client client; /* the client that sent the group's latest request */
 };
 
 enum share_phase {
-    SHARE_LOADING,    /* from the coordinator */
-    SHARE_RESETTING,  /* it has no start offset, so share.auto.offset.reset applies */
-    SHARE_STARTING,   /* that offset is being stored. Otherwise the next leader could choose a later one */
-    SHARE_TRUNCATING, /* the state beyond the log's end is being deleted, or new records would inherit it */
+    SHARE_LOADING,   /* the state is being read from the share coordinator */
+    SHARE_RESETTING, /* the state has no start offset, so share.auto.offset.reset applies */
+    /* The chosen start offset is being stored. Otherwise the next leader could choose a later offset. */
+    SHARE_STARTING,
+    /* The stored state beyond the log's end is being deleted. Otherwise new records would inherit that
+     * state. */
+    SHARE_TRUNCATING,
     SHARE_ACTIVE,
-    SHARE_UNLOADED /* it only waits for its last reference */
+    SHARE_UNLOADED /* the struct only waits until its last reference is dropped */
 };
 
 struct share_partition {
@@ -57,27 +63,29 @@ struct share_partition {
         struct partition_id id;
     } key;
     struct shares *all;
-    struct account *user; /* whose fetch has loaded it */
-    struct heap *heap;    /* charged to that user */
-    int refs;             /* the map, each ticket, the watch and the job */
+    struct account *user; /* the user whose fetch has loaded this share partition */
+    struct heap *heap;    /* counts in the account of `user` */
+    int refs;             /* references from the map, each ticket, the watch and the job */
     enum share_phase phase;
-    enum err err;         /* why it was unloaded */
-    int32_t leader_epoch; /* -1: not known yet */
+    enum err err;         /* why the share partition was unloaded */
+    int32_t leader_epoch; /* -1 if not known yet */
     struct in_flight in_flight;
     struct dead_letter_source letters;
-    struct timer timer; /* for locks and idleness */
+    struct timer timer; /* fires when a lock expires, or when the share partition has been idle */
     int64_t timer_ms, used_ms;
 
-    struct list queue;  /* struct share_ticket.in_queue, oldest first */
-    struct list passed; /* tickets that have found too little. They return to the queue after a change */
+    struct list queue;  /* the fetches that wait for records, oldest first (struct share_ticket.in_queue) */
+    struct list passed; /* fetches that have found too few records; they return to `queue` after a change */
     struct watcher watcher;
     struct watch watch;
     struct msg changed;
 
-    /* A round is a read of the stored state, a write, or both. One runs at a time. */
+    /* A "round" is one exchange with the share coordinator: a read of the stored state, a write, or both.
+     * Only one round runs at a time. */
     uint64_t rounds_begun, rounds_ended;
-    struct list awaiting_round; /* struct share_ticket.in_round */
-    bool must_compare;          /* the next round begins with a read */
+    struct list awaiting_round; /* tickets that wait for a round to end (struct share_ticket.in_round) */
+    /* The next round must first read the stored state, and compare it with the state in memory. */
+    bool must_compare;
     int64_t round_ended_ms;
     int32_t state_epoch;
     int64_t stored_start;
@@ -95,10 +103,12 @@ static inline int64_t shares_now_ms(const struct shares *all)
 /* shares.c */
 void shares_hold(struct shares *all);
 void shares_release(struct shares *all);
-/* A heap whose blocks are charged to `user`. It holds a reference to the account. */
+/* Creates a heap whose blocks count in the account `user`. The heap holds a reference to the account. */
 struct heap *shares_heap_new(struct shares *all, struct account *user);
 void shares_heap_drop(struct heap *heap, struct account *user);
-/* Reports a refusal. is_new: as in base/fairness/growth.h. */
+/* Returns true if the memory limit for share fetches lets `user` take more. Otherwise reports the refusal,
+ * and returns false. is_new says that the memory is for a new item, which has a stricter limit
+ * (base/fairness/growth.h). */
 bool shares_may_grow(struct shares *all, const struct account *user, bool is_new, struct slice group_id);
 struct group_settings *group_settings_open(struct shares *all, struct slice group_id);
 void group_settings_refresh(struct shares *all, struct group_settings *g);
@@ -106,21 +116,30 @@ void group_settings_set_client(struct shares *all, struct group_settings *g, con
 void group_settings_close(struct shares *all, struct group_settings *g);
 
 /* share_partition.c */
-/* Returns a reference, or NULL if there is no memory for another share partition. */
+/* Returns a reference to the state of one partition for one share group, and creates that state if needed.
+ * Returns NULL if there is no memory for it. */
 struct share_partition *share_partition_open(struct shares *all, struct group_settings *g,
                                              const struct partition_id *id, struct account *user);
 void share_partition_unref(struct share_partition *sp);
-void share_partition_unload(struct share_partition *sp, enum err why); /* drops the map's reference */
-/* Starts whatever is due after an event. It may unload the share partition. */
+/* Removes the share partition from the loop's map, and drops the map's reference. */
+void share_partition_unload(struct share_partition *sp, enum err why);
+/* Starts whatever work is due for the share partition. Call it after each event that concerns the share
+ * partition. This function may unload the share partition. */
 void share_partition_advance(struct share_partition *sp);
-void share_partition_requeue(struct share_partition *sp); /* after records may have become available */
+/* Puts fetches that found too few records back into the queue. Call it when records may have become
+ * available. */
+void share_partition_requeue(struct share_partition *sp);
 void share_partition_acquire(struct share_partition *sp, struct share_ticket *t, struct share_budget *budget);
-bool share_partition_deliver(struct share_partition *sp, struct share_ticket *t); /* as in_flight_deliver() */
-/* Releases what `holder` has in those of the partitions that are loaded here. */
+/* Starts the locks of the ticket's records, as in_flight_deliver() does. */
+bool share_partition_deliver(struct share_partition *sp, struct share_ticket *t);
+/* Releases the records that the share session `holder` has acquired, in those of the partitions `ids` that
+ * are loaded on this loop. */
 void share_partitions_release(struct shares *all, struct slice group_id, uint64_t holder,
                               const struct partition_id *ids, int n);
 
 /* share_operation.c */
 void share_ticket_wake(struct share_ticket *t);
 void share_ticket_fail_fetch(struct share_ticket *t, enum err err);
-void share_ticket_round_ended(struct share_ticket *t); /* or it never will */
+/* Tells the ticket that the exchange with the share coordinator for which it waits has ended, or will never
+ * end. */
+void share_ticket_round_ended(struct share_ticket *t);

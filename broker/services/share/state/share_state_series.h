@@ -1,19 +1,21 @@
-/* Makes any number of calls to share coordinators (share_state_calls.h), a limited number at a time.
+/* Makes a "series" of calls to share coordinators (share_state_calls.h), such as one call for each partition
+ * of a topic. A series may have any number of calls, but only a limited number run at a time.
  *
- * Loop:   any serving loop. All callbacks run there, never inside a function of this header.
- * Memory: the series is lent until `done` or share_state_series_cancel().
- * Errors: once a call has timed out, those that haven't begun get its error. So a series doesn't take many timeouts. */
+ * Loop:   any serving loop. All callbacks run on that loop, never inside a function of this header.
+ * Memory: the series must stay valid until `done` or share_state_series_cancel().
+ * Errors: once a call has timed out, the calls that haven't begun get the same error. So a series doesn't
+ *         wait for many timeouts in a row. */
 #pragma once
 #include "broker/services/share/state/share_state_calls.h"
 
 struct share_state_series {
     struct serving_loop *owner;
-    uint64_t user; /* of all its calls */
+    uint64_t user; /* the `user` of all calls in the series */
     int32_t n;
-    /* Returns the arguments of call i, without `done`. */
+    /* Returns the arguments of call number i. The callback doesn't set the call's `done`. */
     struct share_state_call (*prepare)(struct share_state_series *s, int32_t i);
     void (*result)(struct share_state_series *s, int32_t i, const struct share_state_call *call);
-    void (*done)(struct share_state_series *s); /* after all results; it may free the series */
+    void (*done)(struct share_state_series *s); /* called after all results; it may free the series */
     /* private; zero before the start */
     struct series_slot *slots;
     int32_t slots_n;
@@ -22,5 +24,5 @@ struct share_state_series {
 };
 
 void share_state_series_start(struct share_state_series *s);
-/* No more callbacks will run. Does nothing if the series isn't running. */
+/* Cancels the series, so that no more of its callbacks run. Does nothing if the series isn't running. */
 void share_state_series_cancel(struct share_state_series *s);

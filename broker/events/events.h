@@ -8,8 +8,8 @@
  * Loop:   the control loop, except for events_add().
  * Memory: HISTORY_BYTES, which is about 15,000 events. The file has at most about twice as much.
  * Ends:   events that come after events_stop() are dropped. New events are also dropped while thousands are
- * queued for a control loop that hangs. Events of the kind EVENT_CLIENT are dropped first, because clients
- * without a login can cause them. */
+ *         queued for a control loop that hangs. Events of the kind EVENT_CLIENT are dropped first, because
+ *         clients without a login can cause them. */
 #pragma once
 #include "broker/events/event.h"
 #include "broker/node/node.h"

@@ -21,8 +21,7 @@
  *
  * Loop:   only one loop at a time may use a history.
  * Always: 1. the ids of events rise, also across restarts. An id is at least the event's time in
- *         microseconds, so no id is reused even if
- *            the end of the file is lost
+ *            microseconds, so no id is reused even if the end of the file is lost
  *         2. reading the file stops at a damaged frame; the events before that frame are kept */
 #pragma once
 #include "base/fairness/fair_cache.h"

@@ -4,9 +4,10 @@
  *
  * Loop:   the loop of `net`.
  * Always: 1. once request_may_change() has admitted a request, all the request's lines are logged
- *         2. a request of an AUDITED API must be admitted before its handler runs, and again before each step of request_for_each().
- *            While the request waits, its connection isn't read
- *         3. a request inside an Envelope is refused instead of waiting, because other users' requests follow on that connection
+ *         2. a request of an AUDITED API must be admitted before its handler runs, and again before each step
+ *            of request_for_each(). While the request waits, its connection isn't read
+ *         3. a request inside an Envelope is refused instead of waiting, because other users' requests follow
+ *            on that connection
  *         4. a super user waits only for its own lines */
 #pragma once
 #include "base/io.h"

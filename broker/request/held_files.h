@@ -5,11 +5,11 @@
  * Loop:   any loop, while the request lasts. When the request ends, the files that are still counted are
  *         subtracted.
  * Always: 1. all consumers together may hold an eighth of the descriptors, which base/fairness/growth.h
- *         divides among users
- *         2. a fetch's first file may use the reserve that growth.h keeps for existing items. So near the limit, fetches return fewer
- *            partitions, but go on
- *         3. a first file is refused only to a logged-in user who isn't a super user. Without logins, all clients are one user, so one
- *            client could otherwise stop all the others */
+ *            divides among users
+ *         2. a fetch's first file may use the reserve that growth.h keeps for existing items. So near the
+ *            limit, fetches return fewer partitions, but go on
+ *         3. a first file is refused only to a logged-in user who isn't a super user. Without logins, all
+ *            clients are one user, so one client could otherwise stop all the others */
 #pragma once
 #include "base/fairness/account.h"
 #include <stdatomic.h>

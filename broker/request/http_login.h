@@ -6,7 +6,7 @@
  *         clients' addresses in turn.
  * Memory: from the request's arena, and the cache of net/http/login.h.
  * Always: 1. a wrong login is refused after connection.failed.authentication.delay.ms, and in the same way
- *         whether or not its user exists
+ *            whether or not its user exists
  *         2. an old password and an expired token are refused at once, despite the cache */
 #pragma once
 #include "broker/node/node.h"

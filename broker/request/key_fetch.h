@@ -5,7 +5,7 @@
  *     struct key_fetch    fetches the keys again and again. It belongs to the loop that accepts the listener's connections.
  *
  * When:   at the start; every sasl.oauthbearer.jwks.endpoint.refresh.ms; and within 10 seconds after a client
- * has sent a token that none of the keys verifies, because new keys may have been published.
+ *         has sent a token that none of the keys verifies, because new keys may have been published.
  * Memory: a response has at most 256 KiB. Between two fetches, only the keys stay in memory.
  * Errors: if a fetch fails, the old keys stay in use. Until the first keys arrive, every token is refused. */
 #pragma once

@@ -16,7 +16,7 @@
  *         oldest of its connection.
  * Lists:  request_respond() also encodes in steps, if a handler has put many elements into r->out.
  * Ends:   step() isn't called after the connection has closed, so step() can't free anything. Its state must
- * be in the request's arena. */
+ *         be in the request's arena. */
 #pragma once
 #include "broker/request/request.h"
 #include "metadata/image.h"

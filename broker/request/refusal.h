@@ -11,8 +11,8 @@
  *
  * Loop:    the request's loop.
  * Secrecy: a message has only names that the client has sent, or that stand beside the message in the
- * response. So a client that names a topic by its id doesn't learn the topic's name. No message depends on
- * whether a denied resource exists.
+ *          response. So a client that names a topic by its id doesn't learn the topic's name. No message
+ *          depends on whether a denied resource exists.
  * Memory:  nothing is allocated. After DETAILED_MESSAGES_MAX messages in one response, further errors get
  *          only their general sentence. The messages take at most a quarter of the memory that the request
  *          has left. Errors beyond that have only their code. */

@@ -12,15 +12,17 @@
  * Memory: `in` points into the frame. The frame, `in`, and everything from `arena` are valid until the
  *         request ends.
  * Limit:  each request has a memory limit, called its allowance. All memory of a request must come from
- * `arena`, or from another arena that counts against the same allowance, such as a shard's. So a handler
- * needs no limits of its own. Once a request has exceeded its allowance, a scatter (the spreading of a
- * request's items over several loops) skips the remaining items, coordinators and the controller write no
- * records for the request, and request_respond() closes the connection. Two exceptions have limits of their
- * own: batches that Produce compresses anew, and the lists of aborted transactions in a Fetch.
+ *         `arena`, or from another arena that counts against the same allowance, such as a shard's. So a
+ *         handler needs no limits of its own. Once a request has exceeded its allowance, a scatter (the
+ *         spreading of a request's items over several loops) skips the remaining items, coordinators and the
+ *         controller write no records for the request, and request_respond() closes the connection. Two
+ *         exceptions have limits of their own: batches that Produce compresses anew, and the lists of aborted
+ *         transactions in a Fetch.
  * Order:  a connection's responses are sent in the order of its requests. Each request is ended by exactly
  *         one call of request_respond(), request_end_without_response() or request_abort().
  * Ends:   when a connection closes, its requests live on until their handlers end them, and the responses are
- * dropped. A handler that waits for an event sets `on_close`, which is called once if the connection closes.
+ *         dropped. A handler that waits for an event sets `on_close`, which is called once if the connection
+ *         closes.
  * Always: a handler calls authorize() for each resource before it shows or changes anything of that
  *         resource. */
 #pragma once
@@ -168,7 +170,7 @@ void request_continue(struct request *r, void (*run)(struct request *r));
  *         keeps must come from r->arena.
  * Order:  the connection's next request isn't read until done() has returned.
  * Ends:   if the connection closes or the request exceeds its memory limit, the request ends and done() isn't
- * called. */
+ *         called. */
 enum { ELEMENTS_PER_STEP = 512 };
 typedef void (*element_fn)(struct request *r, int32_t index, void *state);
 void request_for_each(struct request *r, int32_t n, void *state, element_fn each, void (*done)(void *state));

@@ -5,7 +5,7 @@
  *         the stopwatch, and continues with the copy of the call that returns last. So the phases are those
  *         of the slowest call.
  * Clock:  at the beginning of a callback, the cached time of loop_now() is exact enough. After doing work,
- * use loop_clock(). */
+ *         use loop_clock(). */
 #pragma once
 #include <stdint.h>
 

@@ -1,12 +1,19 @@
-/* A catalog lists the runs of one tiered partition. Older runs are in pages, so that an upload rewrites little. Every catalog has only
- * committed records. That also holds for a catalog that the controller has refused.
+/* The index of one partition's records in tiered storage (KIP-405). A "catalog" is an object in the bucket
+ * that lists the partition's runs. A "run" is a sequence of the partition's batches within one uploaded
+ * object (pack.h).
  *
- * Memory: all parts of a catalog are in the arena that is passed along.
- * Always: the runs follow each other without a gap, from `start` or before it up to `end`. */
+ * The catalog itself lists only the newest runs. Older runs are listed in separate objects, called "pages",
+ * so that each upload has to rewrite little. Every catalog has only committed records, even a catalog that
+ * the controller has refused.
+ *
+ * Memory: all parts of a catalog are allocated from the arena that the caller passes.
+ * Always: the runs follow each other without a gap. They begin at or before the catalog's `start`, and end at
+ *         its `end`. */
 #pragma once
 #include "bucket/format/pack.h"
 
-/* Which topics can have runs in a page of a restore point: those whose ids begin with these bits. With 0 bits any topic can. */
+/* Says which topics a page (a list of runs) of a restore point can cover: the topics whose ids begin with the
+ * `bits` bits in `prefix`. With 0 bits, the page can cover any topic. */
 struct page_scope {
     uint8_t bits, prefix;
 };
@@ -20,42 +27,49 @@ static inline bool page_scope_has(struct page_scope scope, uint8_t first_byte)
     return page_scope_of(first_byte, scope.bits).prefix == scope.prefix;
 }
 
-/* A page is an object that lists runs. This is their summary. */
+/* A reference to a page, which is an object that lists runs of batches, and the totals of the runs in that
+ * page. */
 struct run_page {
     struct object_ref ref;
     int64_t first, end, max_timestamp, bytes;
     int32_t n_runs;
-    struct page_scope scope; /* it is stored in the point's receipt (receipt.h) */
+    struct page_scope scope; /* stored in the restore point's receipt (receipt.h) */
 };
 enum { PAGE_RUNS_MAX = 32 << 10 };
 enum err page_write(struct bucket_call *c, struct object_stamp stamp, const struct run *v, int n,
                     struct run_page *out);
-/* Adds to `out`. */
+/* Downloads the page, and appends the runs that it lists to `out`. */
 enum err page_read(struct bucket_call *c, const struct run_page *page, struct arena *a, struct runs *out);
 
 struct tier_catalog {
-    struct uuid topic; /* for which it was written; a restored topic has another id */
+    struct uuid topic; /* the topic that the catalog was written for; a restored topic has another id */
     int32_t partition;
     int64_t start, end;
     VECTOR(struct run_page) pages;
     struct runs tail;
-    VECTOR(struct epoch_row) epochs; /* of all its records */
-    struct slice producers;          /* their snapshot at `end`, in Kafka's format; empty: there are none */
+    VECTOR(struct epoch_row) epochs; /* the leader epochs of all records in the catalog */
+    /* The producer snapshot at the offset `end`, in Kafka's format. Empty if there are no producers. */
+    struct slice producers;
 };
 enum err tier_catalog_read(struct bucket_call *c, const struct object_ref *ref, struct arena *a,
                            struct tier_catalog *out);
-/* Reads one of its pages, and checks that it has no gap. Replaces `out`. */
+/* Downloads one page of a tiered partition's catalog, and checks that its runs have no gap. The runs replace
+ * the content of `out`. */
 enum err tier_page_read(struct bucket_call *c, const struct run_page *page, struct arena *a,
                         struct runs *out);
-/* First moves a long tail into pages. */
+/* Uploads the catalog as a new object, and sets *out to its reference. If catalog->tail has many runs, the
+ * older ones are first moved into new pages. */
 enum err tier_catalog_write(struct bucket_call *c, struct object_stamp stamp, struct arena *a,
                             struct tier_catalog *catalog, struct object_ref *out);
-/* Raises the start, and leaves out all runs and epochs below it. It may write the first page anew. A start beyond the end empties it. */
+/* Raises the catalog's start offset to `start`, and drops all runs and leader epochs below that offset. It
+ * may upload a new version of the first page. If `start` is beyond the catalog's end, the catalog becomes
+ * empty. */
 enum err tier_catalog_trim(struct bucket_call *c, struct object_stamp stamp, struct arena *a,
                            struct tier_catalog *catalog, int64_t start);
 int64_t tier_catalog_bytes(const struct tier_catalog *catalog);
 
-typedef bool (*run_fn)(void *arg, const struct run *run); /* false: stop */
-/* Visits the runs that end after `offset`, in their order. It holds one page at a time. */
+typedef bool (*run_fn)(void *arg, const struct run *run); /* returns false to stop the walk */
+/* Calls `each` for the catalog's runs that end after `offset`, in the order of their offsets. Only one page
+ * of runs is in memory at a time. */
 enum err tier_catalog_walk(struct bucket_call *c, const struct tier_catalog *catalog, int64_t offset,
                            run_fn each, void *arg);

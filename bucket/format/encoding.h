@@ -1,42 +1,51 @@
-/* What the formats in a bucket share. Numbers are big-endian, and sizes are given in bytes.
+/* The encoding that all objects in the bucket share. A "document" is the structured content of an object,
+ * such as a restore point. A "seal" is the checksum at an object's end, which also covers the object's name.
+ * Below, the number after a field is its size in bytes. Integers are big-endian.
  *
  *     object     "weir", version 2, kind 2, its content, and a seal. A pack has no seal
- *     seal       the XXH3 (8) of all bytes before, xor that of the name
+ *     seal       8 bytes: the XXH3 of all earlier bytes, xor the XXH3 of the object's name
  *     id         kind 1, ms 8, metadata offset 8, metadata epoch 4, epoch mark 4, cluster 4, random 8
  *     ref        id, position 4, length 4, XXH3 8
  *     list of x  count 4, then each x
- *     document   version 1, codec 1 (0: none, 4: zstd), then its fields in that codec. Readers fetch no header, so it has its own version
+ *     document   version 1, codec 1 (0: none, 4: zstd), then its fields, compressed with that codec
  *
- * Both versions are 1, except for the documents of some points (point.c) and of receipts (receipt.c).
+ * A document has a version of its own, because readers don't download the object's header. Both versions have
+ * the value 1, except in the documents of some restore points (point.c) and of receipts (receipt.c).
  *
- * Always: 1. a reader accepts what a writer has written. A point, a catalog, a page and an index pass document_check() first, which runs
- *            the reader's own decoder. Their fields come from logs, peers and older objects, so a failure is an error and no assertion
- *         2. an object's name leads back to its id. Otherwise no list would show a point, and the sweep would remove its objects
- *         3. the kind in a name says what the object is. The sweep judges an object by that kind, without reading it */
+ * Always:
+ * 1. A reader accepts whatever a writer has written. Before a point, a catalog, a page or an index is
+ *    written, document_check() runs the reader's own decoder on it. The fields come from logs, peers and
+ *    older objects, so a failure is an error, and not a failed assertion.
+ * 2. An object's name can be parsed back into its id. Otherwise a listing wouldn't show a restore point, and
+ *    the sweep would remove the point's objects.
+ * 3. The kind in a name says what the object is. The sweep judges an object by that kind, without reading the
+ *    object. */
 #pragma once
 #include "bucket/format/catalog.h"
 #include "proto/bigend.h"
 
 enum { OBJECT_HEADER_BYTES = 8, OBJECT_ID_BYTES = 37, SEAL_BYTES = 8, FORMAT_VERSION = 1 };
-/* Before compression. Version 2 has room for a point with 8 million partitions. */
+/* The largest size of a document (an object's encoded fields) before compression, in version 1 and in version
+ * 2. Version 2 has room for a restore point with 8 million partitions. */
 enum { DOCUMENT_BYTES_MAX = 64 << 20, VERSION_2_BYTES_MAX = 1 << 30 };
 enum { READ_ATTEMPTS = 2 };
 
 #define COMPARE(a, b) (((a) > (b)) - ((a) < (b)))
 
 void encode_int(struct bytes *to, int size, uint64_t value);
-void encode_slice(struct bytes *to, struct slice s); /* as a list of bytes */
+void encode_slice(struct bytes *to, struct slice s); /* a 4-byte length, then the bytes */
 void encode_header(struct bytes *to, int kind);
 void encode_id(struct bytes *to, const struct object_id *id);
 void encode_ref(struct bytes *to, const struct object_ref *ref);
 void encode_pages(struct bytes *to, const struct run_page *v, int n);
 
-/* After the first fault it yields zeros, so only the end needs a check. */
+/* Reads fields from encoded bytes. After the first invalid field, `failed` is set and all further reads
+ * return zeros. So the caller needs to check only once, at the end. */
 struct decoder {
     struct slice rest;
     struct arena *arena;
     bool failed;
-    int version; /* of the document */
+    int version; /* the format version of the document being decoded */
 };
 static inline void decode_require(struct decoder *d, bool holds)
 {
@@ -46,7 +55,8 @@ static inline bool decode_is_complete(const struct decoder *d)
 {
     return !d->failed && d->rest.len == 0;
 }
-/* These two are inline, because a sweep of 20 TB decodes billions of numbers. `size` is 1, 4 or 8. */
+/* Reads a big-endian integer of `size` bytes, which is 1, 4 or 8. This function and decode_natural() are
+ * inline, because a sweep of 20 TB decodes billions of numbers. */
 static inline uint64_t decode_int(struct decoder *d, int size)
 {
     const uint8_t *p = d->rest.p;
@@ -57,7 +67,8 @@ static inline uint64_t decode_int(struct decoder *d, int size)
     d->rest = slice_of(d->rest.p + size, d->rest.len - (size_t)size);
     return size == 8 ? get_be64(p) : size == 4 ? get_be32(p) : *p;
 }
-/* A number that isn't negative as a signed one of that size. */
+/* Like decode_int(), but the decoder fails if the value would be negative as a signed integer of `size`
+ * bytes. */
 static inline int64_t decode_natural(struct decoder *d, int size)
 {
     const uint64_t value = decode_int(d, size);
@@ -65,8 +76,10 @@ static inline int64_t decode_natural(struct decoder *d, int size)
     decode_require(d, value >> (8 * size - 1) == 0);
     return d->failed ? 0 : (int64_t)value;
 }
-int decode_count(struct decoder *d, size_t element_size); /* no more elements than the rest can have */
-struct slice decode_slice(struct decoder *d);             /* a copy */
+/* Reads the length of a list. The decoder fails if the remaining bytes can't hold that many elements of
+ * `element_size` bytes. */
+int decode_count(struct decoder *d, size_t element_size);
+struct slice decode_slice(struct decoder *d); /* returns a copy in the decoder's arena */
 struct uuid decode_uuid(struct decoder *d);
 struct object_id decode_id(struct decoder *d);
 struct object_ref decode_ref(struct decoder *d);
@@ -82,7 +95,9 @@ struct run_page decode_page_summary(struct decoder *d);
 /* Decodes and checks the fields of one kind of document. */
 typedef void (*decode_fn)(struct decoder *d, void *out);
 
-/* Fails unless a reader would take these fields. `scratch` is the decoder's `out`, and is useless afterwards. */
+/* Checks, before `fields` are written to the bucket, that a reader would accept them: it runs `decode` on
+ * them, and returns an error if that fails. `scratch` is passed to `decode` as its `out`, and its content is
+ * useless afterwards. */
 enum err document_check(struct bucket_call *c, int version, struct slice fields, decode_fn decode,
                         void *scratch);
 void document_encode(int version, struct slice fields, struct bytes *to);
@@ -92,12 +107,14 @@ enum err document_write(struct bucket_call *c, enum object_kind kind, struct obj
                         struct slice fields, struct object_ref *out);
 enum err document_read(struct bucket_call *c, const struct object_ref *ref, struct arena *a, decode_fn decode,
                        void *out);
-/* For documents to which nothing refers, so that only the seal checks them. */
+/* sealed_write() and sealed_read() are for objects that nothing refers to. No reference has their checksum,
+ * so only the checksum at the object's own end (its seal) protects them. */
 enum err sealed_write(struct bucket_call *c, const char *name, int kind, struct slice fields);
 enum err sealed_read(struct bucket_call *c, const char *name, struct arena *a, decode_fn decode, void *out);
-/* For a writer that encodes the header and the document itself. It adds the seal to `object`. */
+/* Appends the checksum (seal) to `object`, and uploads it as `name`. It is for a writer that has encoded the
+ * header and the document itself. */
 enum err put_sealed(struct bucket_call *c, const char *name, struct bytes *object);
 uint64_t seal_of(const char *name, struct slice bytes);
 
-/* Returns E_CORRUPT_MESSAGE. */
+/* Sets c->why to say that the object `id` is damaged, and `how`. Returns E_CORRUPT_MESSAGE. */
 enum err object_fail_damaged(struct bucket_call *c, const struct object_id *id, const char *how);

@@ -1,16 +1,26 @@
-/* What the files of a restore share. A function that returns false or NULL has set r->err, and the first error stays. An error that
- * concerns one topic sets only that topic's `failure`, and the restore goes on without the topic.
+/* The state and the functions that the files of a restore share. A function that returns false or NULL has
+ * set r->err, which keeps the first error. An error that concerns only one topic sets that topic's `failure`
+ * instead, and the restore goes on without the topic.
  *
- * A restore's invariants, which are asserted where they apply:
- *  1. No step begins after an error, and no record waits to be sent between two steps.
- *  2. Records are sent only while the partition's runs are loaded, and never for a topic that has failed.
- *  3. A topic is opened only if it hasn't failed, and each of its partitions is complete. That is, the leader has reported all records
- *     on all replicas in the ISR, for the topic's present id.
- *  4. While it plans, a restore asks the controller for no change.
- *  5. A leader gets only batches of the point, and in _schemas the record that follows them. No batch has a live producer's id.
- *  6. The controller gets a tiered partition only when its catalog, and so all its objects, are in the cluster's folder.
- *  7. The only topic that a restore deletes is _schemas. The folder with the point is only read (bucket_call.only_reads).
- * What a broker or the bucket says is never asserted: the stage, and the states of topics, may change at any time. */
+ * A "run" is the batches of one partition within one object of the bucket (format/pack.h). A "catalog" lists
+ * a partition's tiered runs. A topic is "opened" when clients are allowed to use it.
+ *
+ * These invariants are asserted where they apply:
+ * 1. No step begins after an error, and no record waits to be sent between two steps.
+ * 2. Records are sent only while the partition's list of runs is loaded, and never for a topic that has
+ *    failed.
+ * 3. A topic is opened only if it hasn't failed, and each of its partitions is complete. That is, the leader
+ *    has reported that all replicas in the ISR have all records, for the topic's present id.
+ * 4. While a restore makes its plan, it asks the controller for no change.
+ * 5. A leader gets only batches of the restore point, and in _schemas the one record that follows them. No
+ *    batch has the id of a live producer.
+ * 6. The controller is told of a tiered partition only when its catalog, and so all its objects, are in the
+ *    target cluster's folder.
+ * 7. The only topic that a restore ever deletes is _schemas. The folder with the restore point is only read
+ *    (bucket_call.only_reads).
+ *
+ * What a broker or the bucket says is never asserted, because the restore's stage and the topics' states may
+ * change at any time. */
 #pragma once
 #include "base/check.h"
 #include "base/text/text.h"
@@ -23,56 +33,70 @@
 #include "proto/schema/RestoreMetadata.h"
 #include "proto/schema/UpdateFeatures.h"
 
-enum { RECORD_BYTES_MAX = 128 << 20 }; /* unpacked; Produce takes no larger batch */
+/* The largest batch after decompression. Produce accepts no larger batch either. */
+enum { RECORD_BYTES_MAX = 128 << 20 };
 
-#define TEXT(s) (int)(s).len, (const char *)(s).p /* for "%.*s" */
+#define TEXT(s) (int)(s).len, (const char *)(s).p /* the two arguments that print a slice with "%.*s" */
 
 struct restored_partition {
-    struct restored_topic *topic; /* NULL: it is a coordinator's */
+    struct restored_topic *topic; /* NULL for a partition of a coordinator's topic, which is only read */
     struct point_partition saved;
-    int index_in_point; /* -1: it was created during the cut, and is empty */
-    /* Only while runs.c has loaded them. */
-    struct runs runs;        /* in a cluster without tiered storage, they begin with the tiered ones */
-    struct runs tiered_runs; /* with skips_damaged: the intact ones of its catalog */
-    const char *lost_list;   /* names a lost page or catalog that may explain a hole */
-    struct ranges holes, tiered_holes; /* the offsets that the plan has given up in each of the two lists */
-    struct ranges lost;      /* the offsets that the plan names, because neither list supplies them */
-    struct slice last_batch; /* one record that follows the point's end; empty: none */
-    int64_t oldest_ms;       /* the latest timestamp of its first run; -1: unknown */
-    int64_t tiered_end, tiered_bytes; /* of its catalog; 0: it has none */
-    /* In the cluster. */
+    /* The index in point.partitions. -1 if the partition was created while the point was being taken, and so
+     * is empty. */
+    int index_in_point;
+    /* The runs to send to the leader. If the topic won't be tiered in this cluster, they begin with the
+     * point's tiered runs. This field and the next two are set only while runs.c has loaded the runs. */
+    struct runs runs;
+    struct runs tiered_runs; /* with skips_damaged: the intact runs of the partition's catalog */
+    const char *lost_list;   /* a text that names a lost page or catalog, which may explain missing offsets */
+    /* The offsets that the plan has given up as lost, in `runs` and in `tiered_runs`. */
+    struct ranges holes, tiered_holes;
+    /* The offsets that the plan reports as lost, because neither `runs` nor `tiered_runs` supplies them. */
+    struct ranges lost;
+    struct slice last_batch; /* a batch of one record to append after the point's end; usually empty */
+    int64_t oldest_ms;       /* the largest timestamp in the partition's first run; -1 if it is unknown */
+    /* The end offset and the size of its tiered records; 0 if it has none. */
+    int64_t tiered_end, tiered_bytes;
+    /* The partition's state in the target cluster. */
     int32_t leader;
     int64_t next;
     bool is_complete;
     /* For begun_logs.c. */
-    struct batch_view found; /* the header of its last batch below the goal; len 0: none */
-    bool is_foreign;         /* nothing shows that a restore has written that batch */
-    /* During a pass of records.c. */
-    bool is_due;    /* a request for it is to be sent */
-    bool is_behind; /* its log lacks what this pass has left behind */
+    /* The header of the last batch that the log already has before goal_end(). found.len is 0 if there is
+     * none. */
+    struct batch_view found;
+    bool is_foreign; /* nothing shows that a restore, and not a client, has written `found` */
+    /* Used while records.c sends the partition's records to its leader. One such attempt is a "pass". */
+    bool is_due; /* a request for this partition has to be sent */
+    /* The leader's log lacks records that this pass has already gone past, so the partition waits for the
+     * next pass. */
+    bool is_behind;
     int64_t queued_end;
     struct bytes queue;
-    size_t sent; /* bytes of the queue */
+    size_t sent; /* the bytes of `queue` that the leader already has */
 };
 
 enum topic_state { TOPIC_MISSING, TOPIC_RESTORING, TOPIC_OTHER };
 
 struct restored_topic {
     const struct image_topic *saved;
-    struct RestoreMetadataRequest_Topic wanted; /* with its name and id in the cluster */
+    /* The topic to create, with its name and id in the target cluster. */
+    struct RestoreMetadataRequest_Topic wanted;
     struct restored_partition *partitions;
     enum topic_state state;
     bool is_tiered;
     enum restore_wish wish;
-    bool is_planned;         /* this command fills it */
-    bool was_begun;          /* before this command */
-    bool has_old_epoch;      /* its leader epoch shows that some restore has created it */
-    bool has_holes;          /* the plan skips some of its records */
-    const char *lost_object; /* the plan has found that this object is missing; NULL: none is */
+    bool is_planned;    /* this command restores the topic's records */
+    bool was_begun;     /* an earlier command has begun to restore the topic */
+    bool has_old_epoch; /* the topic's leader epoch shows that some restore has created it */
+    bool has_holes;     /* the plan skips some lost records of the topic */
+    /* A text that names a missing object of the topic; NULL if the plan found none. */
+    const char *lost_object;
     int64_t local_bytes, tiered_bytes;
-    /* Why this command gives it up; NULL: it doesn't. Downloads read it on their threads. */
+    /* Why this command has given the topic up, or NULL if it hasn't. It is atomic because downloads read it
+     * on their threads. */
     const char *_Atomic failure;
-    enum err err; /* of that failure */
+    enum err err; /* the error code for `failure` */
 };
 
 typedef struct IncrementalAlterConfigsRequest_AlterableConfig cluster_setting;
@@ -93,59 +117,65 @@ struct saved_offset {
     bool is_share;
     struct restored_topic *topic;
     int32_t partition;
-    int64_t offset; /* -1: it was deleted */
-    int64_t at;     /* of its record */
+    int64_t offset; /* -1 if the committed offset was deleted */
+    int64_t at;     /* the offset of the record in the coordinator's topic that stored this value */
 };
 
 struct restore {
     struct restore_options o;
     struct heap *heap;
-    uint64_t seed; /* of maps */
+    uint64_t seed; /* for hash maps */
     struct codec_cache *codecs;
     struct arena arena;
-    struct arena scratch; /* requests and responses; each step may reset it */
-    struct arena lists;   /* the runs that are loaded */
-    bool is_running;      /* the plan is made */
+    struct arena scratch; /* for requests and responses; each step may reset it */
+    struct arena lists;   /* holds the lists of runs that are currently loaded */
+    bool is_running;      /* the plan is made, and restore_run() has begun */
     bool has_rival;
     enum err err;
     const char *why;
     struct restore_plan plan;
     struct restore_progress progress;
-    int64_t stalled_since; /* 0: the last attempt has made progress */
+    int64_t stalled_since; /* io_clock() since when retries have made no progress; 0 after progress */
 
-    /* The point. */
+    /* The restore point. */
     struct bucket_call source;
     struct restore_point point;
     struct arena point_arena;
     struct free_list free_list;
     struct image *image;
-    struct slice label;          /* the value of restore.point */
-    struct object_filter listed; /* the bucket's objects, once an audit has needed them */
-    bool needs_audit;            /* the plan has asked for only some objects, */
-    int sampled_objects;         /* namely so many */
+    struct slice label;          /* the value that closed topics get for their setting restore.point */
+    struct object_filter listed; /* a listing of the source bucket, made when an audit first needs it */
+    /* The plan has checked only a sample of the objects, so an audit must follow. */
+    bool needs_audit;
+    int sampled_objects; /* how many objects that sample had */
 
-    /* The cluster. */
+    /* The target cluster. */
     const char *cluster_id;
     int32_t n_brokers;
     VECTOR(int32_t) running_brokers;
-    int64_t offsets_replicas, shares_replicas; /* that its coordinators' topics need */
-    enum restore_stage stage;                  /* of this restore; that of one topic has none */
-    enum restore_stage planned_stage;          /* the plan has nothing for earlier stages */
-    enum restore_stage cluster_stage; /* of the restore of the whole cluster, which may be another one */
-    bool shares_point;                /* with that restore */
+    /* The replication factors that the cluster requires for __consumer_offsets and __share_group_state. */
+    int64_t offsets_replicas, shares_replicas;
+    /* This restore's stage; the restore of a single topic has no stages. */
+    enum restore_stage stage;
+    /* The stage when the plan was made; the plan omits earlier stages. */
+    enum restore_stage planned_stage;
+    /* The stage of the cluster's restore as a whole, which may be another restore than this one. */
+    enum restore_stage cluster_stage;
+    /* The restore of the whole cluster uses the same point as this restore. */
+    bool shares_point;
     struct slice begun_label, user;
     const char *bucket_url;
     struct slice topic_defaults;
     bool has_authorizer, allows_everyone, is_super_user, can_tier;
-    struct bucket *folder; /* NULL until a catalog is written */
+    struct bucket *folder; /* the target cluster's folder in the bucket; NULL until a catalog is written */
     bool is_folder_full;
 
     /* What is to be restored. */
-    struct topic_list topics;         /* by their saved names */
-    struct topic_list watched;        /* those that restore_update_topics() asks for */
-    struct partition_list partitions; /* those that the current step works on */
+    struct topic_list topics;         /* sorted by their names in the restore point */
+    struct topic_list watched;        /* the topics whose state restore_update_topics() asks for */
+    struct partition_list partitions; /* the partitions that the current step works on */
     int32_t leader_epoch;
-    VECTOR(struct saved_offset) offsets; /* by group, topic and partition */
+    VECTOR(struct saved_offset) offsets; /* sorted by group, topic and partition */
     VECTOR(struct UpdateFeaturesRequest_FeatureUpdateKey) features;
     VECTOR(cluster_setting) settings;
     struct record_list group_settings, access; /* `access` has the ACLs and the users */
@@ -176,7 +206,8 @@ static inline int64_t goal_end(const struct restored_partition *p)
     return p->saved.end + (p->last_batch.len > 0);
 }
 
-/* NULL stands for a coordinator's topic, which is only read. */
+/* True if the restore has given the topic up. `t` may be NULL, which stands for a coordinator's topic. Such a
+ * topic is only read, and never counts as failed. */
 static inline bool has_failed(const struct restored_topic *t)
 {
     return t && t->failure;
@@ -197,14 +228,16 @@ static inline bool is_being_filled(const struct restored_topic *t)
 bool restore_fail(struct restore *r, enum err err, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 bool restore_check_bucket(struct restore *r, const struct bucket_call *c, enum err err);
-/* Gives up one topic, which stays closed. With NULL the whole restore fails. */
+/* Gives up the topic `t` with this error and message. The topic stays closed to clients. If `t` is NULL, the
+ * whole restore fails. It always returns false. */
 bool restore_fail_topic(struct restore *r, struct restored_topic *t, enum err err, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
-/* A lost object fails the topic, and any other error the whole restore. */
+/* Handles the result `err` of a read from the bucket, and returns true if there was no error. A missing or
+ * damaged object fails only the topic `t`. Any other error fails the whole restore. */
 bool restore_check_read(struct restore *r, struct restored_topic *t, const struct bucket_call *c,
                         enum err err);
 void restore_note(struct restore *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Returns "a, b, c, d, e and 3 more". */
+/* Returns the topics' names for a message, such as "a, b, c, d, e and 3 more". */
 const char *restore_list_names(struct restore *r, const struct topic_list *topics);
 void restore_begin_step(struct restore *r, const char *step, int64_t bytes);
 void restore_count_bytes(struct restore *r, int64_t bytes);
@@ -217,16 +250,20 @@ struct refusal {
 };
 struct refusal restore_refusal(struct restore *r, const struct client_call *call);
 struct refusal restore_refusal_of(enum err err);
-/* Waits before the next attempt. False: there is none, because the error lasts, or has lasted too long. */
+/* Sleeps before a failed request is sent again, and returns true. If the error is permanent, or has lasted
+ * longer than patience_ms, it fails the restore instead, and returns false. */
 bool restore_await_retry(struct restore *r, const char *subject, struct refusal why);
-/* The same, but only the topic fails. It also updates the topics' states and leaders. False: the whole restore has failed. */
+/* Like restore_await_retry(), but a lasting error fails only the topic `t`. It also refreshes the topics'
+ * states and leaders. Returns false only if the whole restore has failed. */
 bool restore_await_topic(struct restore *r, struct restored_topic *t, const char *subject,
                          struct refusal why);
 void restore_init_call(struct restore *r, struct client_call *call, struct client_route route, int16_t api,
                        const void *in);
-/* Sends a request to any broker until its response has no error, or the error `accepted`. */
+/* Sends the request `in` to any broker, and retries until the response has no error, or has the error
+ * `accepted`. Returns the response, or NULL if the restore has failed. */
 const void *restore_ask(struct restore *r, int16_t api, const void *in, enum err accepted);
-/* The same for RestoreMetadata. It fills in the point, and notes what the response says about the cluster. */
+/* Like restore_ask(), for weir's RestoreMetadata request. It adds the restore point's label to the request,
+ * and updates the stages in `r` from the response. */
 const struct RestoreMetadataResponse *restore_ask_controller(struct restore *r,
                                                              struct RestoreMetadataRequest in);
 
@@ -234,75 +271,92 @@ const struct RestoreMetadataResponse *restore_ask_controller(struct restore *r,
 
 struct download {
     struct run_reader reader;
-    /* Gets each batch that has offsets of the partition. It has its new producer id. */
+    /* Gets each downloaded batch that lies within the partition's offsets in the restore point. The batch
+     * already has its new producer id. */
     void (*take)(struct download *d, struct restored_partition *p, struct batch_view *batch);
-    bool (*flush)(struct download *d); /* runs after every few megabytes; may be NULL */
-    /* In place of take(): gets each run that is missing or damaged. */
+    bool (*flush)(struct download *d); /* is called after every few megabytes; may be NULL */
+    /* If it is set, it is called in place of take() for each run that is missing or damaged. */
     void (*lose)(struct download *d, const struct wanted_run *wanted, const struct run_result *result);
     struct restore *restore;
-    int64_t gathered_bytes, gathered_runs; /* since the last flush */
+    int64_t gathered_bytes, gathered_runs; /* downloaded since the last call of flush() */
 };
 void download_add(struct download *d, struct restored_partition *p, const struct runs *runs, int64_t from);
-bool download_run(struct download *d); /* also frees it */
+bool download_run(struct download *d); /* Downloads all runs that were added, and frees the memory of `d`. */
 typedef void (*record_fn)(struct download *d, const struct batch_view *batch, const struct record *record);
 void download_each_record(struct download *d, const struct batch_view *batch, record_fn each);
 
 /* ---- the steps ---- */
 
-/* choice.c. It reads the point, or an earlier one, and adds the topics. */
+/* choice.c. Reads the restore point `given`, or an earlier point if `given` has lost objects and the options
+ * allow that. Fills r->topics from the point. */
 bool restore_choose_point(struct restore *r, const struct object_id *given);
 /* survey.c */
 struct point_losses {
-    const char *why;   /* names a lost object; NULL: none is lost */
-    int64_t oldest_ms; /* when the oldest lost pack was written; INT64_MAX: unknown */
-    bool has_groups;   /* the groups' offsets are among the losses */
+    const char *why;   /* a text that names a lost object; NULL if none is lost */
+    int64_t oldest_ms; /* when the oldest lost pack was written; INT64_MAX if that is unknown */
+    bool has_groups;   /* some of the groups' committed offsets are lost */
 };
-/* Sets the partitions' sizes and ages. For one topic, it also looks for losses. */
+/* Reads the point's lists of runs, and sets the size and the age of each partition. In the restore of a
+ * single topic, it also looks for lost objects, and reports them in *out. */
 bool restore_survey_point(struct restore *r, struct point_losses *out);
-/* Sets the topics' `lost_object`. */
+/* Checks that the bucket has all objects of the point. Reports losses in *out, and in each topic's
+ * `lost_object`. */
 bool restore_audit_point(struct restore *r, struct point_losses *out);
 /* space.c */
 bool restore_check_space(struct restore *r);
 /* runs.c */
 typedef bool (*slice_fn)(struct restore *r, void *arg);
 int64_t restore_estimate_runs(const struct restore *r, const struct restored_partition *p);
-/* Calls `each` for a few of the partitions at a time, which are then in r->partitions, with all runs that can be read. */
+/* Goes through the partitions in `all`, a few at a time (a "slice"), to bound the memory. For each slice, it
+ * puts the partitions into r->partitions, loads all of their runs whose lists can be read, and calls
+ * `each`. */
 bool restore_read_slices(struct restore *r, struct partition_list all, slice_fn each, void *arg);
-/* The same without the runs that the plan has given up entirely. Any other hole fails its topic. */
+/* Like restore_read_slices(), but leaves out the runs that the plan has given up entirely. If a partition
+ * lacks any other offsets, its topic fails. */
 bool restore_load_slices(struct restore *r, struct partition_list all, slice_fn each, void *arg);
-/* Adds the offsets that no run has to `holes`. */
+/* Adds to `holes` the offsets within `all` that none of the `runs` covers. */
 void restore_find_holes(struct restore *r, const struct runs *runs, struct offset_range all,
                         struct ranges *holes);
 /* topics.c */
 struct restored_partition *restore_find_partitions(struct restore *r, const struct image_topic *saved);
 void restore_add_partitions(struct restore *r, struct restored_topic *t, struct partition_list *to);
-/* NULL: it isn't restored. */
+/* Returns the topic that has this name in the restore point, or NULL if that topic isn't part of this
+ * restore. */
 struct restored_topic *restore_find_topic(const struct restore *r, struct slice saved_name);
 void restore_list_topics(struct restore *r);
 bool restore_plan_topics(struct restore *r);
-bool restore_update_topics(struct restore *r); /* the states and leaders of r->watched */
+/* Asks the cluster for the current states and leaders of the topics in r->watched. */
+bool restore_update_topics(struct restore *r);
 bool restore_change_topics(struct restore *r, struct topic_list topics, enum restore_action action);
-/* Fails the topics whose names are taken. Returns _schemas instead if that is empty and can still be replaced, or else NULL. */
+/* Fails each topic whose name the cluster already uses for another topic. The exception is an existing
+ * _schemas that is empty and can still be replaced: the function returns that topic, and doesn't fail it.
+ * Otherwise it returns NULL. */
 const struct restored_topic *restore_check_names(struct restore *r);
 bool restore_create_topics(struct restore *r);
 /* earlier.c */
-/* Returns the cluster id in a label such as "CLUSTER/POINT", or NULL if the text isn't such a label. */
+/* Parses a label, the text "CLUSTER/POINT" that names the point of a restore. Returns the cluster id, and
+ * sets *point. Returns NULL if the text isn't such a label. */
 const char *restore_parse_label(struct restore *r, struct slice label, struct object_id *point);
 bool restore_plan_finished(struct restore *r);
-/* The restore of the whole cluster has reached `stage` with the point of `label`. */
+/* Fails the restore, and explains why, because a restore of the whole cluster has already reached `stage`
+ * with another point, which `label` names. */
 void restore_refuse_other_point(struct restore *r, struct slice label, int stage);
-/* Follows the failure to read `point`. If the restore has finished with that point, the failure becomes a note. */
+/* Call it after reading `point` has failed. If an earlier command has begun the restore with that point, the
+ * error message gets advice. If that restore has already finished, the error becomes a mere note. */
 void restore_explain_unread_point(struct restore *r, const struct object_id *point);
-/* For a point that was written while its own cluster was being restored. */
+/* Adds a note to the plan if the point was written while its own cluster was still being restored, because
+ * such a point lacks the topics that were closed. */
 void restore_note_interrupted_restore(struct restore *r);
 /* failures.c */
 bool restore_plan_failures(struct restore *r);
-bool restore_check_failures(struct restore *r); /* makes one error of the chosen topics' failures */
+/* Combines the failures of the chosen topics into one error of the restore. */
+bool restore_check_failures(struct restore *r);
 /* fill.c */
 bool restore_fill_topics(struct restore *r);
 /* schemas.c */
 bool restore_plan_schemas(struct restore *r, struct restored_topic *t);
-/* False also after an error. */
+/* True if `t` is _schemas, and the cluster's topic of that name has no records. Also returns false after an
+ * error. */
 bool restore_is_empty_registry(struct restore *r, const struct restored_topic *t);
 bool restore_remove_empty_registry(struct restore *r, const struct restored_topic *t);
 /* losses.c */
@@ -331,5 +385,6 @@ bool restore_check_begun_logs(struct restore *r);
 void restore_queue_from_start(struct restore *r, struct restored_partition *p,
                               const struct batch_view *batch);
 bool restore_fill_partitions(struct restore *r);
-/* Asks the leaders, and sends no records. False also after an error. */
+/* Asks the leaders whether all of r->partitions have all their records, without sending any records. Also
+ * returns false after an error. */
 bool restore_are_complete(struct restore *r);

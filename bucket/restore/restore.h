@@ -1,104 +1,134 @@
-/* Brings a restore point, or one topic of it, into a running cluster. README.md has the steps.
+/* Restores a backup into a running cluster: a whole restore point, or one topic of it. The restore acts as a
+ * client of that cluster. A topic is "closed" to clients while it is being filled, and "opens" afterwards.
+ * README.md has the steps.
  *
  *     restore_new() ─► restore_find_begun() ─► restore_make_plan() ─► restore_run() ─► restore_drop()
  *
- * Loop:   a DISK loop or a tool's main thread, because all calls wait.
- * Errors: restore_why() has sentences for the operator. After an error, only the plan may be read, and the restore dropped.
- * Always: 1. all progress is in the cluster. A restore may end at any moment, and a new one with the same point continues it. Several
- *            may run at once
- *         2. no client sees a record of a topic before the topic has all its records, its groups' offsets and its ACLs. Then the
- *            topic opens, whatever becomes of the others. A topic that fails or isn't chosen stays closed
- *         3. no topic, user, quota or committed offset that the cluster has is overwritten
- *         4. `source` is only read
- *         5. batches stay as they are, except for their leader epoch and the upper half of their producer id. An empty batch
- *            fills each gap. After the point's end follow the markers that abort open transactions, and in _schemas one record */
+ * Loop:   all calls block, so make them on a DISK loop or on a tool's main thread.
+ * Errors: restore_why() explains an error to the operator. After an error, the caller may only read the plan,
+ *         and drop the restore.
+ * Always:
+ * 1. All progress is stored in the cluster. A restore may be interrupted at any moment, and a new restore of
+ *    the same point continues it. Several restores of that point may run at once.
+ * 2. No client sees a record of a topic before the topic has all its records, its groups' offsets and its
+ *    ACLs. The topic then opens, whatever happens to the other topics. A topic that fails, or isn't chosen,
+ *    stays closed.
+ * 3. No topic, user, quota or committed offset that the cluster already has is overwritten.
+ * 4. The bucket with the backup, `source`, is only read.
+ * 5. Batches stay as they are, except for their leader epoch and the upper half of their producer id. An
+ *    empty batch fills each gap in the offsets. After the point's last offset come only the markers that
+ *    abort open transactions, and one more record in _schemas. */
 #pragma once
 #include "bucket/format/point.h"
 #include "net/client/client.h"
 #include "proto/restore_codes.h"
 
-/* A restore adds this to the leader epochs, because the old cluster went on after the point. */
+/* A restore adds this number to the leader epochs of the restore point, because the old cluster may have had
+ * further elections after the point was taken. */
 enum { RESTORE_LOST_EPOCHS = 1000 };
 
 struct restore_progress {
     const char *step;
-    int64_t bytes_done, bytes; /* 0: this step moves no records */
+    int64_t bytes_done, bytes; /* `bytes` is 0 if this step transfers no records */
 };
 
-/* What the operator wants for a topic. The first two are restored, in this order. */
+/* What the operator wants a restore to do with a topic. The RESTORE_URGENT topics are restored first, and
+ * then the RESTORE_WANTED topics. */
 enum restore_wish {
     RESTORE_URGENT,
     RESTORE_WANTED,
-    RESTORE_ELSEWHERE, /* it is left to another command */
-    RESTORE_EXCLUDED   /* the same, and its lost objects are no reason to take an older point */
+    RESTORE_ELSEWHERE, /* this command leaves the topic to another command */
+    /* Like RESTORE_ELSEWHERE. In addition, lost objects of this topic are no reason to choose an older
+     * restore point. */
+    RESTORE_EXCLUDED
 };
 
 /* What a restore needs from the program that runs it. */
 struct restore_host {
-    /* Sends the calls in any order, and returns when each has its `err` and `out`. Routes are client_any() and client_node(). */
+    /* Sends the Kafka requests in `calls` to the cluster, in any order, and returns when each call has its
+     * `err` and `out`. The route of a call is client_any() or client_node(). */
     void (*send)(void *arg, struct client_call *calls, int n);
-    /* As in bucket_call; may be NULL. */
+    /* Provides threads, as bucket_call.run_at_once does. May be NULL. */
     void (*run_at_once)(struct heap *heap, void (*work)(void *state, int i), void *state, int n);
-    /* Opens the folder of the cluster that is restored into, as bucket_open() does. `url` is its bucket.url. */
+    /* Opens the bucket folder of the cluster that is being restored into, as bucket_open() does. `url` is
+     * that cluster's bucket.url. */
     struct bucket *(*open_folder)(void *arg, const char *url, const char *cluster_id,
                                   char why[BUCKET_WHY_MAX]);
     void (*show_progress)(void *arg, const struct restore_progress *p); /* may be NULL */
     void (*show_opened)(void *arg, struct slice topic);                 /* may be NULL */
-    enum restore_wish (*wish_for)(void *arg, struct slice topic);       /* NULL: all topics are wanted */
+    enum restore_wish (*wish_for)(void *arg, struct slice topic);       /* if NULL, all topics are wanted */
     void *arg;
 };
 
 struct restore_options {
     struct io *io;
     struct restore_host host;
-    const char *topic;    /* NULL: the whole cluster */
-    const char *new_name; /* of that topic; NULL: the same */
-    bool keeps_expired;   /* a topic with records beyond its retention.ms gets -1 */
-    bool skips_damaged;   /* lost records are left out; transactions open there are aborted */
-    bool skips_groups;    /* no offsets are committed */
-    /* These two concern only a restore that hasn't begun. */
+    const char *topic;    /* the one topic to restore; NULL restores the whole cluster */
+    const char *new_name; /* the name that `topic` gets in the cluster; NULL keeps its name */
+    /* A topic whose records are already older than its retention.ms gets retention.ms=-1, so that they aren't
+     * deleted at once. */
+    bool keeps_expired;
+    /* Leave out the records that the bucket has lost. Transactions that are open at such a loss are
+     * aborted. */
+    bool skips_damaged;
+    bool skips_groups; /* don't restore the groups' committed offsets */
+    /* The next two options apply only if the restore hasn't begun yet. */
     bool refuses_partial;
-    bool avoids_losses; /* in place of a point that lacks objects, the plan takes a recent one that doesn't */
-    int slice_runs; /* how many runs it holds in memory at a time, unless one partition has more; 0: half a million */
-    int64_t patience_ms; /* it gives up when the cluster has allowed no progress for so long */
+    /* If the given point has lost objects, the plan takes a recent point that has all its objects instead. */
+    bool avoids_losses;
+    /* How many descriptions of runs (format/pack.h) the restore holds in memory at a time, unless a single
+     * partition has more. 0 means about half a million. */
+    int slice_runs;
+    int64_t patience_ms; /* the restore gives up after so long without progress in the cluster */
 };
 
 struct restore;
 struct restore *restore_new(const struct restore_options *options);
 void restore_drop(struct restore *r);
 const char *restore_why(const struct restore *r);
-/* After an error: true if the cause is that a restore with another point has begun first. */
+/* After an error: true if the cause is that a restore of another point has begun in this cluster first. */
 bool restore_has_rival(const struct restore *r);
 
-/* The point with which this restore has begun, or finished. No other one can continue it. Asking is optional. */
+/* Tells whether an earlier command has begun or finished this restore, and with which restore point. Only
+ * that point can continue the restore. Calling restore_find_begun() is optional. */
 struct restore_begun {
-    const char *target_id;  /* of the cluster that is restored into */
-    const char *bucket_url; /* of that cluster; empty: it has none */
-    const char *source_id;  /* NULL: it hasn't begun */
+    const char *target_id;  /* the id of the cluster that is being restored into */
+    const char *bucket_url; /* the bucket.url of that cluster; empty if it has none */
+    const char *source_id;  /* the id of the cluster that wrote the point; NULL if no restore has begun */
     struct object_id point;
     bool is_finished;
 };
 enum err restore_find_begun(struct restore *r, struct restore_begun *out);
 
-/* What this command still has to do. It lives as long as the restore. */
+/* What this restore command still has to do. The plan stays valid until restore_drop(). */
 struct restore_plan {
     struct object_id point;
     bool is_partial, has_begun, is_finished;
     int topics, partitions, settings, quotas, users, acls;
-    int groups; /* -1: their offsets are read only by restore_run() */
+    int groups; /* -1 if the groups aren't counted yet, because only restore_run() reads them */
     int64_t local_bytes, tiered_bytes;
-    int losses;                 /* ranges of offsets that are skipped; each has a note */
-    int failing_topics;         /* each has a note; after restore_run(): those that have failed */
-    VECTOR(const char *) notes; /* sentences about what is left out or adapted; restore_run() may add more */
-    /* After restore_run(). */
-    bool has_ended; /* it has done all that it can, although topics may have failed */
+    /* How many ranges of lost offsets are skipped; each has an entry in `notes`. */
+    int losses;
+    /* How many topics are going to fail; each has an entry in `notes`. After restore_run(): how many have
+     * failed. */
+    int failing_topics;
+    /* Sentences for the operator about what is left out or adapted. restore_run() may add more. */
+    VECTOR(const char *) notes;
+    /* restore_run() sets the fields from here on. */
+    bool has_ended; /* the command has done all that it can, although topics may have failed */
     int opened_topics;
-    int closed_topics; /* of the whole restore, which ends when there are none */
+    /* The topics of the whole restore that are still closed to clients. The restore ends when there are
+     * none. */
+    int closed_topics;
 };
-/* It changes nothing. `source` is lent until restore_drop(). E_TOPIC_ALREADY_EXISTS: also after a finished restore of one topic. */
+/* Works out what restoring `point` from the bucket `source` has to do, without changing anything. `source`
+ * must stay open until restore_drop(). Returns E_TOPIC_ALREADY_EXISTS if the topic's name is taken, which is
+ * also the result after a finished restore of that one topic. */
 enum err restore_make_plan(struct restore *r, struct bucket *source, const struct object_id *point,
                            const struct restore_plan **out);
-/* The cluster's own folder has no room, so nothing is written there. The topics that need that folder fail in restore_run(). */
+/* Tells the restore that the target cluster's own folder in the bucket is full, so that nothing is written
+ * there. The topics that need that folder then fail in restore_run(). */
 void restore_set_folder_full(struct restore *r);
-/* If topics fail, it first restores all others, and then returns the error of the first. restore_why() names them all. */
+/* Carries out the plan. If some topics fail, it first restores all others, and then returns the error of the
+ * first failed topic. restore_why() names all failed topics. */
 enum err restore_run(struct restore *r);

@@ -1,29 +1,36 @@
-/* Runs many jobs that each wait for the bucket, such as reading 2,000 pages or a million packs. A command runs them side by side, because a
- * single request spends most of its time waiting. A broker and the simulator run them one after the other.
+/* Runs many jobs that each wait for the bucket, such as the reads of 2,000 objects. A command-line tool runs
+ * the jobs in parallel, because a single request spends most of its time waiting. A broker and the simulator
+ * run the jobs one after the other.
  *
- * Order:  jobs begin in the order of their numbers. A slow job delays no other job until the results behind it fill BUCKET_RESULTS_BYTES.
- * Errors: after the first error no further job begins, and the requests of running jobs are canceled. c->why explains that error. */
+ * Order:  jobs begin in the order of their numbers. A slow job doesn't keep later jobs from running, until
+ *         their waiting results fill BUCKET_RESULTS_BYTES.
+ * Errors: after the first error, no further job begins, and the requests of running jobs are canceled. c->why
+ *         explains that first error. */
 #pragma once
 #include "bucket/store/bucket.h"
 
 enum {
     BUCKET_JOBS_AT_ONCE = 16,
-    /* For jobs whose memory is small or counted. With requests of 400 kB that each take 40 ms, they read 640 MB/s. */
+    /* The parallelism for jobs that need little memory, or whose memory bytes_of() counts. With requests of
+     * 400 kB that each take 40 ms, so many jobs read 640 MB/s. */
     BUCKET_JOBS_AT_ONCE_MAX = 64,
     BUCKET_RESULTS_BYTES = 256 << 20,
 };
 
-/* Jobs may run on several threads, each with a call of its own. Guard what they share with io_lock(). */
+/* Runs job number `i`. Jobs may run on several threads at once, each with its own bucket_call. Guard any
+ * state that they share with io_lock(). */
 typedef enum err (*bucket_job_fn)(struct bucket_call *c, void *state, int i);
 
 struct bucket_jobs {
     int n, at_once;
     bucket_job_fn job;
     void *state;
-    /* May be NULL. It uses up the result of each job, in their order, on the caller's thread and with the caller's call. Later jobs run
-     * meanwhile. After an error, the caller frees the results that weren't taken. */
+    /* Consumes the result of each job, in the order of the jobs' numbers. It runs on the caller's thread,
+     * with the caller's bucket_call, while later jobs go on. After an error, the caller must free the results
+     * that take() hasn't consumed. May be NULL. */
     bucket_job_fn take;
-    /* Only with take(), and may be NULL: the memory that a job holds from its beginning until it is taken. It runs under io_lock(). */
+    /* Returns the memory that job `i` holds from its start until take() has consumed its result. It runs
+     * under io_lock(). It is used only together with take(), and may be NULL. */
     size_t (*bytes_of)(const void *state, int i);
 };
 /* Runs job(…, i) for each i from 0 to n - 1. */

@@ -1,41 +1,53 @@
-/* Finds out whether the metadata has gone back in time. Each object's name has a stamp, which is a place in the metadata log. In one
- * history all stamps fit together, whatever the clocks say:
+/* Finds out whether the cluster's metadata has gone back in time, for example because a controller has
+ * started from an old disk. The sweeper must then remove nothing, because the metadata may have forgotten
+ * objects that are still needed.
  *
- * 1. An epoch begins once, so it has one mark.
+ * Each object's name has a "stamp": the epoch and the offset that its writer had reached in the metadata log.
+ * A stamp also has a "mark", which identifies the election that began the epoch. If the metadata has only
+ * moved forward, all stamps fit these rules, whatever the clocks say:
+ *
+ * 1. An epoch begins only once, so all stamps of an epoch have the same mark.
  * 2. A later epoch has higher offsets.
  * 3. Epochs rise in small steps. `weir quorum recover` makes a leap.
- * 4. No stamp is ahead of a fresh image.
+ * 4. No stamp is ahead of the current metadata.
  *
- * A controller that starts from an old disk begins an epoch at an old offset. So any stamp from the lost part breaks one of these rules.
+ * A controller that starts from an old disk begins an epoch at an old offset. So any stamp from the lost part
+ * of the metadata log breaks one of these rules.
  *
- * Pure. Memory: from the arena; only the newest HISTORY_SPANS_MAX spans are kept. */
+ * Loop:   any; these functions do no I/O.
+ * Memory: from the arena. Only the newest HISTORY_SPANS_MAX spans are kept. */
 #pragma once
 #include "base/containers/vector.h"
 #include "bucket/format/object.h"
 
 enum { HISTORY_SPANS_MAX = 16384 };
 
-/* The offsets that were seen of one epoch. */
+/* The lowest and the highest metadata offset that were seen in the stamps of one metadata epoch. */
 struct epoch_span {
     int32_t epoch;
-    uint32_t mark; /* 0: unknown */
+    uint32_t mark; /* as object_stamp.epoch_mark; 0 if it is unknown */
     int64_t first, last;
 };
 struct history {
-    VECTOR(struct epoch_span); /* by epoch and mark */
+    VECTOR(struct epoch_span); /* sorted by epoch and mark */
 };
 
 static inline struct epoch_span span_of_stamp(struct object_stamp s)
 {
     return (struct epoch_span){s.metadata_epoch, s.epoch_mark, s.metadata_offset, s.metadata_offset};
 }
-/* True: its epoch or its mark is new. */
+/* Adds the span to the history, or widens the span that has the same epoch and mark. Returns true if the
+ * history had no such span. */
 bool history_add(struct history *h, struct arena *a, struct epoch_span span);
 bool history_covers(const struct history *h, struct epoch_span span);
-/* Of rules 1 to 3, as a clause; NULL: none. */
+/* Returns a clause for the operator that says how the history breaks rule 1, 2 or 3 above. Returns NULL if
+ * the history breaks none of them. */
 const char *history_find_break(const struct history *h, struct arena *a);
-/* False if the history would have a break with this span. */
+/* Returns false if the history, with `span` added, would show that the metadata has gone back in time or was
+ * recovered (history_find_break()). It doesn't change `h`. */
 bool history_admits(const struct history *h, struct arena *a, struct epoch_span span);
-bool history_is_ahead_of(const struct history *h, const struct image *image); /* rule 4 */
-/* False if rule 1, 2 or 4 shows that this stamp is of another history than the image. The image must be newer than the stamp's object. */
+/* True if the history has a higher metadata epoch or offset than `image`, which breaks rule 4. */
+bool history_is_ahead_of(const struct history *h, const struct image *image);
+/* Returns false if an object with this stamp can't have been written under the metadata log that led to
+ * `image` (rules 1, 2 and 4). `image` must be newer than the object. */
 bool stamp_fits_image(struct object_stamp stamp, const struct image *image);

@@ -1,8 +1,14 @@
-/* Finds the objects that are needed, in bounded memory. Candidates are spared exactly. All others are remembered in a Bloom filter,
- * whose errors only let an object become a candidate at a later sweep. A page or catalog that many roots share is read once.
+/* The mark phase of a sweep: it finds the objects that are still needed, in bounded memory, by following all
+ * references from the restore points and the tiered partitions.
  *
- * Loop:   functions that return an error wait (store/bucket.h).
- * Memory: 32 bytes for each object and 16 for each page or catalog, but at most 32 MiB; and one point. */
+ * A "candidate" is an object that earlier sweeps have found unneeded (rules.h). A candidate that is needed
+ * again is always recognized exactly. All other needed objects are remembered in a Bloom filter. An error of
+ * that filter only makes an unneeded object become a candidate in a later sweep. A page or catalog that many
+ * points share is read only once.
+ *
+ * Loop:   the functions that return an `enum err` block (store/bucket.h).
+ * Memory: 32 bytes for each object and 16 for each page or catalog, but at most 32 MiB; and one restore
+ *         point. */
 #pragma once
 #include "bucket/audit/filter.h"
 #include "bucket/sweep/rules.h"
@@ -14,7 +20,7 @@ struct marks {
     struct candidates *candidates;
     struct object_filter needed;
     struct key_set {
-        uint64_t *slots; /* 0: free */
+        uint64_t *slots; /* a hash table; 0 is a free slot */
         size_t n, capacity;
     } visited;
 };
@@ -23,4 +29,6 @@ void marks_init(struct marks *m, struct bucket_call *c, struct candidates *candi
 void marks_drop(struct marks *m);
 
 enum err mark_tiers(struct marks *m, const struct image *image);
-enum err mark_point(struct marks *m, const struct object_id *id, struct object_id *previous); /* or a draft */
+/* Marks all objects that the restore point or draft `id` refers to as needed. Sets *previous to the point
+ * that it continues. */
+enum err mark_point(struct marks *m, const struct object_id *id, struct object_id *previous);

@@ -1,35 +1,49 @@
-/* When a point expires, and when an object may go. Pure.
+/* The rules for when a restore point expires, and when an object may be removed from the bucket. These
+ * functions do no I/O.
  *
- * Sweeps are at least a quarter of the grace period apart. A writer may still refer to an object for half a grace period, which is
- * until the third sweep that finds it unneeded. So at the seventh in a row, nothing has needed it for a whole grace period. */
+ * An object is removed only when seven sweeps in a row have found it unneeded. The reason: sweeps are at
+ * least a quarter of the grace period (bucket.grace.ms) apart. A writer may still add a reference to an
+ * object for half a grace period, which is until the third sweep that finds the object unneeded. So at the
+ * seventh such sweep, nothing has needed the object for a whole grace period. */
 #pragma once
 #include "bucket/format/point.h"
 
 enum { SWEEPS_PER_GRACE = 4, SWEEPS_UNTIL_REMOVAL = 7 };
 
 struct sweep_settings {
-    int64_t grace_ms, interval_ms, retention_ms; /* bucket.grace.ms and backup.* */
+    /* bucket.grace.ms, backup.interval.ms and backup.retention.ms. */
+    int64_t grace_ms, interval_ms, retention_ms;
 };
 
-/* Returns how many of the oldest points have expired. A point's age is the sum of the steps to the newest one, plus `idle_ms`, for
- * which the backup has been turned off. A long step counts only in part, so neither an outage nor a clock that jumps expires much. */
+/* Returns how many of the oldest restore points have expired. A point's age is the sum of the time steps from
+ * each point to the next, up to the newest point. `idle_ms`, the time for which the backup has been turned
+ * off, is added to that. A step counts as at most an eighth of the retention, or two intervals if that is
+ * more. So neither an outage nor a clock that jumps expires many points. */
 int count_expired_points(const struct point_ids *points, const struct sweep_settings *settings,
                          int64_t idle_ms);
 
-/* ---- the objects that the last sweeps have found unneeded ---- */
+/* ---- candidates: the objects that the last sweeps have found unneeded ---- */
 
-enum { CANDIDATES_MAX = 2 << 20 }; /* further ones wait for a place */
+/* The most objects that can wait for their removal at once. Further unneeded objects wait for a later
+ * sweep. */
+enum { CANDIDATES_MAX = 2 << 20 };
 
 struct candidates {
-    VECTOR(uint64_t); /* an object_key(), plus the number of sweeps */
-    int n_sorted;     /* the others are new in this sweep */
+    VECTOR(uint64_t); /* an object_key(), plus the number of sweeps that have found the object unneeded */
+    int n_sorted;     /* the entries from this index on were added in the current sweep */
 };
-/* A sweep first spares all needed objects, then counts those that are listed, and then ends. Once it has been counted, an object may be
- * doomed, and it would be too late to spare it. */
+/* Tells the candidates for removal that the object `key` is needed, which resets its count of sweeps. Each
+ * sweep calls this for all needed objects first, then candidates_count() for all listed objects, and then
+ * candidates_end_sweep(). The order matters: once an object has been counted, it may already be chosen for
+ * removal. */
 void candidates_spare(struct candidates *c, uint64_t key);
-/* Returns true, once in a sweep, if the object may go. It becomes a candidate only if it is known to be unneeded. */
+/* Counts this sweep for an object that the bucket has listed. Returns true if the object may now be removed,
+ * and does so at most once in a sweep. An object that isn't a candidate for removal yet becomes one only if
+ * `is_unneeded` is true. */
 bool candidates_count(struct candidates *c, struct heap *heap, uint64_t key, bool is_unneeded);
-void candidates_end_sweep(struct candidates *c); /* keeps only those that were counted */
-/* These two are for the time between sweeps. */
+/* Ends a sweep, and keeps only the candidates that candidates_count() has counted in it. */
+void candidates_end_sweep(struct candidates *c);
+/* Call these two functions only between sweeps. candidates_have_doomed() is true if enough sweeps have found
+ * the object unneeded, so that it may be removed. */
 bool candidates_are_valid(const struct candidates *c);
 bool candidates_have_doomed(const struct candidates *c, uint64_t key);

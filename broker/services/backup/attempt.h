@@ -1,30 +1,39 @@
-/* One attempt to write a restore point, as a sequence of stages. It has no socket and no timer: between two stages, owner.c gets it an
- * image, or sends its requests.
+/* One attempt to write a restore point, as a sequence of stages. The attempt has no socket and no timer.
+ * Between two stages, owner.c gets the current metadata (an image) for it, or sends its requests to the
+ * partitions' leaders.
  *
- *     image ─► CUT_SURVEY ─► [copy the backlog ─► image] ─► CUT_KEEP ─► CUT_HOLD … CUT_RELEASE ─► image ─► copy the rest ─► CUT_END
- *           ─► publish ─► CUT_REPORT
+ * The "cut" chooses the offsets at which the point ends, in the steps CUT_… of cut.h. A leader's "backlog" is
+ * its records that aren't uploaded yet.
  *
- * A problem, such as a partition without a leader, means that the point can't be complete. The attempt then ends early, unless it
- * `may_be_partial`. In that case it goes on without the partitions and the brokers that have failed.
+ *     image ─► CUT_SURVEY ─► [copy the backlog ─► image] ─► CUT_KEEP ─► CUT_HOLD … CUT_RELEASE
+ *           ─► image ─► copy the rest ─► CUT_END ─► publish ─► CUT_REPORT
  *
- * Loop:   a thread of the pool, because stages walk all partitions, and wait for the bucket.
- * Always: 1. commits are held only while the attempt has no problem
- *         2. what it has uploaded is published within half of bucket.grace.ms, also if it fails, or else forgotten */
+ * A "problem", such as a partition without a leader, means that the point can't be complete. The attempt then
+ * ends early, unless `may_be_partial` is set. In that case it goes on without the partitions and the brokers
+ * that have failed.
+ *
+ * Loop:   a thread of the pool, because the stages walk all partitions, and wait for the bucket.
+ * Always:
+ * 1. The commits of transactions are held back only while the attempt has no problem.
+ * 2. What the attempt has uploaded is published in a point or a draft within half of bucket.grace.ms, even if
+ *    the attempt fails. Otherwise those uploads are forgotten. */
 #pragma once
 #include "broker/node/bucket_health.h"
 #include "broker/peer/channel.h"
 #include "broker/services/backup/draft.h"
 
-/* What the attempt needs before its next stage. */
+/* What the caller must provide before it calls attempt_continue() again. */
 enum attempt_need {
-    NEED_IMAGE,     /* `metadata`, with all changes that are committed by now */
-    NEED_RESPONSES, /* to those calls of its leaders that have a request */
-    NEED_NOTHING    /* it has ended */
+    NEED_IMAGE,     /* set attempt.metadata to an image with all changes committed by now */
+    NEED_RESPONSES, /* send each request in attempt.leaders[i].call, and wait for the responses */
+    NEED_NOTHING    /* the attempt has ended */
 };
 
 enum attempt_outcome {
     ATTEMPT_GIVEN_UP,
-    ATTEMPT_CATCHING_UP, /* the backlog has taken so long that there is a new one, so there was no cut */
+    /* Uploading the old records took so long that many new ones have gathered. So the attempt didn't try to
+     * take a restore point. */
+    ATTEMPT_CATCHING_UP,
     ATTEMPT_PARTIAL,
     ATTEMPT_WRITTEN
 };
@@ -32,49 +41,61 @@ enum attempt_outcome {
 struct attempt_leader {
     struct attempt *attempt;
     struct node_call call;
-    struct arena arena; /* of the call */
+    struct arena arena; /* holds the request and the response of `call` */
     int64_t backlog_bytes;
-    int64_t throttled_bytes; /* of that backlog */
+    int64_t throttled_bytes; /* the part of backlog_bytes that backup.throttled.rate limits */
     bool shares_bucket, has_failed;
 };
 
 struct attempt {
-    /* The caller sets these, zeroes the rest, and begins by getting an image. */
+    /* The caller sets the fields up to `is_metadata_fresh`, and zeroes the rest. It begins by getting the
+     * current metadata. */
     const struct node *node;
     struct draft *draft;
     struct bucket_call bucket;
     int64_t began_ns;
-    int n_given_up, n_catching_up; /* attempts in a row before this one, with a problem and with `hurries` */
+    /* How many attempts in a row before this one have ended with a problem, and how many have ended with
+     * `hurries` set. */
+    int n_given_up, n_catching_up;
     bool may_be_partial;
-    int64_t rest_bytes_max; /* a leader with a larger backlog uploads it before the cut */
+    /* A leader that has more bytes than this to upload does so before the point's offsets are chosen, instead
+     * of afterwards. */
+    int64_t rest_bytes_max;
     const struct published *metadata;
     bool is_metadata_fresh;
 
     VECTOR(struct attempt_leader) leaders;
     enum attempt_outcome outcome;
     bool hurries;                     /* much is left to upload, so the next attempt should follow at once */
-    char problem[BUCKET_PROBLEM_MAX]; /* why there is no complete point */
-    int64_t held_ns;                  /* from CUT_KEEP to CUT_END */
-    struct complete_point complete;   /* the caller sets what it knows, and the attempt corrects that */
+    char problem[BUCKET_PROBLEM_MAX]; /* why the attempt has written no complete restore point */
+    /* The time from CUT_KEEP to CUT_END, during which no records could be deleted. */
+    int64_t held_ns;
+    /* The last complete restore point. The caller sets what it knows, and the attempt corrects that from the
+     * bucket. */
+    struct complete_point complete;
     int64_t uploaded_bytes, renewed_bytes;
 
     /* ---- attempt.c's own ---- */
     enum attempt_need (*stage)(struct attempt *a);
     int64_t id;
-    enum cut_step step; /* the last one that was sent */
+    enum cut_step step; /* the last step that was sent to the leaders */
     int64_t phase_began_ns;
     struct object_stamp stamp;
-    bool renews, copies_backlog; /* before the cut */
+    /* Whether the attempt uploads renewals (series.h), and the leaders' backlogs, before the cut. */
+    bool renews, copies_backlog;
     bool has_skipped_backlog;
     bool holds_commits, is_cut_confirmed;
     bool suspects_deletion; /* a leader no longer knows a partition that it should copy */
     VECTOR(struct early_mark) early_marks;
-    int n_new_bases; /* after a loss */
+    int n_new_bases; /* partitions whose backup starts over, because their log has lost records */
     struct partition_id new_base;
 };
 
-/* Each upload of a partition is one more run, for which a restore needs a request. So a backlog is uploaded only once, after the cut, if
- * that holds removals for only a few seconds. Returns the next attempt's rest_bytes_max. */
+/* Returns rest_bytes_max for the next attempt: how many bytes a leader may leave to upload until after the
+ * cut.
+ * Each upload of a partition adds a run, for which a restore needs a request. So it is best to upload
+ * everything at once, after the cut. But retention and compaction are held back meanwhile, which should last
+ * only a few seconds. So the limit doubles after a quick attempt, and halves after a slow or failed one. */
 int64_t attempt_next_rest_bytes_max(const struct attempt *a);
 enum { REST_BYTES_MIN = PACK_BYTES };
 

@@ -1,19 +1,26 @@
-/* A leader's side of the upload: it responds to BackupCopy, and remembers nothing. It puts the ranges into packs in their order, until it
- * has written COPY_PACKS_MAX packs or MaxMs has passed. Each range that it has reached gets a result, and its part of Runs.
+/* A leader's side of the backup's upload: it serves weir's BackupCopy request, and keeps no state between
+ * requests. The request lists ranges of offsets. The leader copies the ranges, in their order, into objects
+ * of the bucket ("packs"), until it has written COPY_PACKS_MAX packs or MaxMs has passed. The response has a
+ * result for each range that the leader has reached, and lists the uploaded runs in Runs.
  *
- * A range continues a series, unless it IsBase. These fields say what the log must be like; -1 asks for nothing:
+ * A range continues the partition's earlier uploads (its "series", see series.h), unless IsBase is set. These
+ * fields of a range say what the log must be like. The value -1 turns a check off:
+ * - LastDigest is the digest of the batch that ends at StartOffset. If it differs, the result is
+ *   E_SERIES_BROKEN.
+ * - Rewrites is the log's count of rewritten segments at the previous copy. It is checked only if compaction
+ *   has removed a tombstone or a marker from StartOffset on, and then -1 never matches. If it differs, the
+ *   result is E_SERIES_BROKEN.
+ * - Compactions is the log's count of compactions at the cut (cut.h). A later compaction may drop a record
+ *   because of a newer record that the restore point lacks. If it differs, the result is E_LOG_CHANGED.
+ * - Amendments is the log's count of repairs that changed records, as the leader has last reported it. If it
+ *   differs, the result is E_LOG_CHANGED.
  *
- *     LastDigest    of the batch that ends at StartOffset                                        else E_SERIES_BROKEN
- *     Rewrites      at the previous copy. Counts only if the log has purged a tombstone or a
- *                   marker from StartOffset on, and then -1 never matches                        else E_SERIES_BROKEN
- *     Compactions   at the cut. A later one may drop a record because of one beyond the cut      else E_LOG_CHANGED
- *     Amendments    at the last mark                                                             else E_LOG_CHANGED
+ * A range with BeginsPack doesn't share a pack with the ranges before it, unless those are small (series.h).
+ * The bytes of a range with IsThrottled count against backup.throttled.rate: after each piece, the request
+ * waits for as long as that piece should have taken at that rate.
  *
- * A range with BeginsPack doesn't share a pack with the ranges before it, unless those are small (series.h). The bytes of a range that
- * IsThrottled count against backup.throttled.rate: after each piece, the request waits for as long as that piece should have taken.
- *
- * Loop:   the request visits the loop of each partition. The pool reads and uploads.
- * Memory: two packs for the node, because it serves one such request at a time. */
+ * Loop:   the request visits the loop of each partition. The thread pool reads and uploads.
+ * Memory: two packs for the whole node, because a node serves only one such request at a time. */
 #pragma once
 #include "broker/node/node.h"
 
@@ -22,4 +29,6 @@
 enum { COPY_PACKS_MAX = 8, COPY_RANGES_MAX = 16 << 10 };
 
 struct request;
-void copy_serve(struct request *r); /* it is authorized, and this broker has a bucket */
+/* Serves a BackupCopy request. The caller has checked that the request is authorized, and that this broker
+ * has a bucket. */
+void copy_serve(struct request *r);

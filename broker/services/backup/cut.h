@@ -1,31 +1,50 @@
-/* A leader's side of a cut: it responds to BackupCut. README.md says why these steps give a consistent one.
+/* A leader's side of a "cut", which chooses a consistent start and end offset for each partition of a restore
+ * point. The broker that writes the point sends one BackupCut request for each step. README.md says why these
+ * steps give a consistent cut.
+ *
+ * To "mark" a partition is to report its offsets and its leader epoch. A "hold" makes something wait for a
+ * short time: either the commits of transactions, or the removal of records by retention, compaction and
+ * DeleteRecords.
  *
  * Loop:   each serving loop has its own holds, and marks its own partitions in short steps.
- * Always: 1. a hold ends by this broker's timer, and no request prolongs it
- *         2. no hold is needed for safety: CUT_RELEASE and copy.h find out whether something has happened all the same */
+ * Always:
+ * 1. A hold ends by this broker's own timer at the latest, and no request prolongs it.
+ * 2. No hold is needed for safety. If a commit or a removal has happened all the same, CUT_RELEASE or the
+ *    upload (copy.h) finds out. */
 #pragma once
 #include "broker/node/node.h"
 
 enum cut_step {
-    CUT_SURVEY,  /* marks all partitions, and fails if a commit is stuck */
-    CUT_KEEP,    /* holds the removal of records, and marks all partitions */
-    CUT_HOLD,    /* holds commits, waits for those under way, and marks __transaction_state */
-    CUT_GROUPS,  /* marks the topics that have the offsets of groups */
-    CUT_DATA,    /* marks all topics that have no step of their own */
-    CUT_SCHEMAS, /* marks _schemas */
-    CUT_RELEASE, /* lets commits go on, and fails if one has begun since CUT_HOLD */
-    CUT_END,     /* ends both holds */
-    CUT_REPORT   /* only tells of the new point; each step tells of the last complete one */
+    CUT_SURVEY, /* reports all partitions, and fails if a transaction's commit is stuck */
+    CUT_KEEP,   /* pauses the removal of records, and reports all partitions */
+    /* Pauses the commits of transactions, waits for the commits under way, and reports the partitions of
+     * __transaction_state. */
+    CUT_HOLD,
+    CUT_GROUPS,  /* reports the ends of the topics that store the groups' offsets */
+    CUT_DATA,    /* reports the ends of all topics that have no step of their own */
+    CUT_SCHEMAS, /* reports the end of _schemas */
+    CUT_RELEASE, /* resumes commits, and fails if a commit has begun since CUT_HOLD */
+    CUT_END,     /* resumes both commits and the removal of records */
+    /* Only tells the broker of the new restore point. (Every request also tells of the last complete
+     * point.). */
+    CUT_REPORT
 };
-/* Within these limits, removals may be held twice as long as the last cut has needed. So a slow upload succeeds after a few attempts. */
+/* A cut pauses the removal of records for at most twice as long as the last cut has needed, but within these
+ * two limits. So a slow upload succeeds after a few attempts. */
 enum { REMOVAL_HOLD_MS = 10000, REMOVAL_HOLD_MAX_MS = 120000 };
 enum { COMMIT_HOLD_MS = 900 };
 
-enum cut_step cut_step_of(struct slice topic); /* but no step marks a topic that is being restored */
+/* Returns the step of a cut that reports the end offsets of this topic. But no step reports a topic that is
+ * being restored. */
+enum cut_step cut_step_of(struct slice topic);
 
 struct request;
-void cut_serve(struct request *r); /* it is authorized, and this broker has a bucket */
+/* Serves a BackupCut request. The caller has checked that the request is authorized, and that this broker has
+ * a bucket. */
+void cut_serve(struct request *r);
 
-struct cut_holds *cut_holds_new(struct serving_loop *owner); /* NULL without a bucket */
+/* Creates the state with which one serving loop pauses commits and removals for a cut. Returns NULL if the
+ * broker has no bucket. */
+struct cut_holds *cut_holds_new(struct serving_loop *owner);
 void cut_holds_stop(struct cut_holds *holds, struct msg *call);
 void cut_holds_drop(struct cut_holds *holds);

@@ -1,11 +1,17 @@
-/* The next restore point, as far as it is uploaded: a series for each partition, and the pages that list their runs. It is published as a
- * point after a cut. Without one it is published as a draft, which can't be restored, but keeps its objects and survives a restart.
+/* The next restore point, as far as it is uploaded. This "draft" has a series of uploaded runs for each
+ * partition (series.h), and the pages, which are the objects that list those runs.
  *
- * Loop:   a thread of the pool, because functions with a bucket_call wait.
- * Memory: an entry for each partition, the runs since the last publication, and a few pages at a time (pages.h).
- * Always: 1. `pages` and `new_runs` have all runs of all series
- *         2. all that it refers to is referred to by `base`, or was written after draft_open()
- *         3. no series, page or snapshot is continued that an audit has found damaged before draft_open() */
+ * After a successful cut (cut.h), the draft is published as a restore point. Without a cut, it is published
+ * as an object of the kind OBJECT_DRAFT. Such an object can't be restored, but it keeps the sweeper from
+ * removing the uploads, and lets them survive a restart.
+ *
+ * Loop:   a thread of the pool, because the functions that take a bucket_call block.
+ * Memory: an entry for each partition, the runs since the last publication, and a few pages at a time
+ *         (pages.h).
+ * Always:
+ * 1. `pages` and `new_runs` together have all runs of all series.
+ * 2. Every object that the draft refers to is also referred to by `base`, or was written after draft_open().
+ * 3. The draft continues no series, page or snapshot that an audit has found damaged before draft_open(). */
 #pragma once
 #include "broker/node/bucket_health.h"
 #include "broker/services/backup/cut.h"
@@ -14,65 +20,90 @@
 
 struct draft_entry {
     struct series series;
-    struct series *renewal; /* a new base that will replace it; NULL: none */
-    int64_t lost_tier_end;  /* the bucket has lost tiered records below this offset; 0: none */
-    /* From the image. */
+    /* A new upload of the whole partition, which will replace `series` once it has caught up. NULL if there
+     * is none. */
+    struct series *renewal;
+    /* The bucket has lost tiered records of the partition below this offset. 0 if it has lost none. */
+    int64_t lost_tier_end;
+    /* From the cluster's metadata. */
     int32_t leader, leader_epoch;
     uint8_t step;       /* enum cut_step */
     uint8_t lifetime;   /* enum lifetime */
     bool keeps_records; /* backup.enable */
     /* For attempt.c. */
-    bool may_copy;   /* it was marked, and nothing has failed since */
-    bool is_cut;     /* its goal is that of the cut, with its records */
-    bool has_failed; /* in this attempt, which then has no complete point */
+    bool may_copy;   /* the leader has reported the partition's offsets, and nothing has failed since */
+    bool is_cut;     /* series.goal has the offsets of the cut, and the point needs this partition */
+    bool has_failed; /* the partition has failed in this attempt, so the point can't be complete */
 };
 
 struct draft {
     struct heap *heap;
     struct series_source source;
-    int n_page_failures; /* publications in a row that have met a lost page; after a few, draft_open() looks for all of them */
-    struct object_id base; /* the last point or draft that was read or written; no object: none */
-    struct object_id newest, newest_point; /* that are known to be in the bucket */
+    /* How many publications in a row have failed on a lost page. After a few, draft_open() searches for all
+     * lost pages. */
+    int n_page_failures;
+    /* The last point or draft that was read or written, which this draft continues. "No object" if there is
+     * none. */
+    struct object_id base;
+    /* The newest point or draft, and the newest point, that are known to be in the bucket. */
+    struct object_id newest, newest_point;
     int32_t generation;
-    VECTOR(struct draft_entry) entries; /* by topic id and index */
-    VECTOR(struct run_page) pages;      /* the first one is cleaned next */
+    VECTOR(struct draft_entry) entries; /* sorted by topic id and partition index */
+    /* The first page is the next to be checked for unneeded runs (pages.h). */
+    VECTOR(struct run_page) pages;
     struct runs new_runs;
     struct snapshot_parts snapshot;
     uint64_t snapshot_hash;
-    VECTOR(struct lost_tier) lost_tiers; /* by the last audit; draft_follow_image() tells the entries */
-    /* What each point hands on to the next. */
+    /* The partitions that have lost tiered records, by the last audit. draft_follow_image() copies this to
+     * the entries. */
+    VECTOR(struct lost_tier) lost_tiers;
+    /* What each restore point hands on to the next point. */
     uint32_t lineage;
-    bool has_foreign_disks;         /* the newest point has (bucket/format/receipt.h) */
-    struct object_id last_complete; /* no object: the lineage has no complete point */
-    bool is_broken;                 /* that point has lost objects, or may have */
+    /* The newest point was written by a cluster that has no log directory in common with this cluster
+     * (bucket/format/receipt.h). */
+    bool has_foreign_disks;
+    struct object_id last_complete; /* "no object" if the lineage has no complete point yet */
+    bool is_broken;                 /* `last_complete` has lost objects, or may have */
     struct topic_names names;
-    int64_t renewal_credit; /* series.h */
+    int64_t renewal_credit; /* see renewal_credit_after() in series.h */
 };
 
-/* Makes sure that its base still exists, or else continues the newest point or draft that can be read. Begins anew if that has another
- * backup.generation. Then it gives up what the sweeper has found damaged. A draft that is zeroed but for its heap is closed. */
+/* Prepares the draft for an attempt to write a restore point. If the point or draft that it continues
+ * (d->base) is still in the bucket, the draft is kept. Otherwise it is loaded from the newest point or draft
+ * that can be read. If that has another backup.generation, the draft starts empty. Finally, it drops whatever
+ * the sweeper has found damaged, so that this gets uploaded again.
+ * For the first call, pass a closed draft: one that is zeroed, except for its `heap`. */
 enum err draft_open(struct draft *d, struct bucket_call *c, int32_t generation, const struct image *image,
                     struct object_stamp now);
-void draft_close(struct draft *d); /* forgets what isn't published, and frees all memory */
-/* Of an open draft. `image` tells whether the points in the bucket are this cluster's at all. */
+void draft_close(struct draft *d); /* forgets the uploads that aren't published, and frees all memory */
+/* Returns what an open draft knows about the last complete restore point. The metadata `image` tells whether
+ * the points in the bucket belong to this cluster's history at all. */
 struct complete_point draft_complete_point(const struct draft *d, const struct image *image);
 
-/* Adds an empty entry for each new partition that a cut covers, and removes the entries of partitions that it no longer covers. */
+/* Brings the draft's entries in line with the metadata `p`. It adds an empty entry for each new partition,
+ * and removes the entries of partitions that were deleted or are being restored. */
 void draft_follow_image(struct draft *d, const struct published *p);
-struct draft_entry *draft_find(const struct draft *d, struct uuid topic, int32_t index); /* or NULL */
+/* Returns the partition's entry, or NULL if the draft has none. */
+struct draft_entry *draft_find(const struct draft *d, struct uuid topic, int32_t index);
 void draft_drop_renewal(struct draft *d, struct draft_entry *e);
 bool draft_entry_lacks_tiered_records(const struct draft_entry *e, const struct image *image);
-/* True if a point with this image would lack some of the partition's records, and so must be partial. */
+/* True if a restore point with the metadata `image` would lack some of the partition's records, and so would
+ * have to be partial. */
 bool draft_entry_is_stale(const struct draft_entry *e, const struct image *image);
 
 struct publication {
     enum object_kind kind;   /* OBJECT_POINT or OBJECT_DRAFT */
-    const char *partial_why; /* of a point; empty: it is complete */
+    const char *partial_why; /* why the point is partial; empty for a complete point */
     struct object_stamp stamp;
     const char *cluster_id;
-    /* For a point it must have been confirmed after draft_open(). If the newest point doesn't fit it then, a new lineage begins. */
+    /* The metadata to store. For a point, the controller must have confirmed it as current after
+     * draft_open(). If the newest point in the bucket doesn't fit this metadata's history, a new lineage
+     * begins (bucket/format/point.h). */
     const struct published *metadata;
-    int64_t deadline; /* io_clock(): after it, the sweeper may be about to remove what the draft refers to */
+    /* The io_clock() time by which the publication must be done. Later, the sweeper may be about to remove
+     * objects that the draft refers to. */
+    int64_t deadline;
 };
-/* An error closes the draft. */
+/* Writes the draft to the bucket, as a restore point or as a draft object, as p->kind says. After an error,
+ * the draft is closed, as by draft_close(). */
 enum err draft_publish(struct draft *d, struct bucket_call *c, const struct publication *p);

@@ -1,7 +1,12 @@
-/* Waits until a serving loop's image has all that the active controller had decided when it was asked. A deposed controller may still
- * respond until it notices, which takes two election timeouts. Kafka's controllers can't be asked; there the image counts as it is.
+/* Waits until a serving loop's copy of the metadata (its image) has everything that the active controller had
+ * decided when it was asked.
  *
- * Loop: that serving loop. Its owner must stop WITH_CONNECTIONS (node/parts.def) and wait for `done`, which then comes soon. */
+ * That has two limits. A deposed controller may still respond until it notices that it is deposed, which
+ * takes two election timeouts. And Kafka's controllers can't be asked, so under them the loop's image counts
+ * as fresh as it is.
+ *
+ * Loop: that serving loop. The part of the node that uses this must stop in the phase WITH_CONNECTIONS
+ *       (node/parts.def), and must wait for `done`, which then comes soon. */
 #pragma once
 #include "broker/node/reports.h"
 
@@ -16,5 +21,5 @@ struct fresh_image {
     int polls;
 };
 
-/* `done` gets f->call. */
+/* Begins to wait for the current metadata. `done` is then called with &f->call, and f->err has the result. */
 void fresh_image_await(struct fresh_image *f, struct serving_loop *serving, msg_fn done);

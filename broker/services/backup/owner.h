@@ -1,12 +1,16 @@
-/* The broker that writes restore points: it decides when an attempt begins, runs its stages in the pool (attempt.h), and tells the
- * monitor. Two owners at once waste work, and do no harm.
+/* Drives the backup on the one broker that writes the restore points, which is called the "owner". This code
+ * decides when an attempt to write a point begins, runs the attempt's stages in the thread pool (attempt.h),
+ * and reports the result to the monitor. If two brokers act as the owner at once, they waste work, but do no
+ * harm.
  *
- * Loop:   the first serving loop. The others, and a broker without a bucket, have no such part.
- * Always: the pause after an attempt is at least as long as it has held removals. */
+ * Loop:   the first serving loop. The other loops, and a broker without a bucket, have no backup_owner.
+ * Always: an attempt holds back retention and compaction for a while. The pause after the attempt is at least
+ *         that long. */
 #pragma once
 #include "broker/node/node.h"
 
-/* True if this is the unfenced broker with the lowest id, by the loop's image. */
+/* True if this broker should write the restore points: it is the unfenced broker with the lowest id, by the
+ * loop's metadata. */
 bool backup_is_owner(const struct serving_loop *serving);
 
 struct backup_owner *backup_owner_new(struct serving_loop *serving);

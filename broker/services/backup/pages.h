@@ -1,18 +1,24 @@
-/* Keeps the pages of a restore point few, free of dead runs, and sorted by topic. A page lists up to 32,768 runs, and the newest point of
- * a 20 TB cluster has 50 million. The restore of one topic shouldn't have to read them all.
+/* Keeps the pages of a restore point few, free of unneeded runs, and grouped by topic. A "run" is the batches
+ * of one partition within one uploaded object. A "page" is an object that lists up to 32,768 runs. The newest
+ * point of a 20 TB cluster has 50 million runs, and the restore of one topic shouldn't have to read the pages
+ * of them all.
  *
- * So each page has a scope (bucket/format/catalog.h): the first 0, 4 or 8 bits that the ids of its topics share. New runs go into pages
- * with 0 bits. When a scope has 16 full pages, their runs move into the 16 scopes below it. One topic's runs are then in three scopes,
- * which have about 50 pages, and each run is written five times in all.
+ * So each page has a "scope" (bucket/format/catalog.h): the first 0, 4 or 8 bits that the ids of all its
+ * topics share. New runs go into pages with 0 bits. When a scope has 16 full pages, their runs are divided
+ * among the 16 scopes that are 4 bits longer. One topic's runs are then in three scopes, which together have
+ * about 50 pages. Each run is written five times in all.
  *
- * A run is dead if no series needs it. Each publication looks through the next few pages, and writes a page again if a quarter of its runs are dead, or if it has some and is four hours old.
+ * A run is "dead" if no partition's backup needs it any more. Each publication of a point or draft looks
+ * through the next few pages. It rewrites a page if a quarter of the page's runs are dead, or if some are
+ * dead and the page is four hours old.
  *
  * Loop:   a thread of the pool.
- * Memory: the runs of 16 pages, which is 54 MB; for a point with few runs, only those. */
+ * Memory: the runs of 16 pages, which is 54 MB. A point with few runs needs only the memory of those runs. */
 #pragma once
 #include "broker/services/backup/draft.h"
 
 enum { SCOPE_STEP_BITS = 4, SCOPE_RUNS_MAX = PAGE_RUNS_MAX << SCOPE_STEP_BITS };
 
-/* Moves d->new_runs into d->pages. After an error the draft must be closed. If object_is_lost() holds for the error, a page is lost. */
+/* Uploads the runs in d->new_runs as pages, and adds those to d->pages. After an error, the caller must close
+ * the draft. If object_is_lost() is true for the error, the bucket has lost a page. */
 enum err draft_write_pages(struct draft *d, struct bucket_call *c, struct object_stamp stamp);

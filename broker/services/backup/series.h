@@ -1,30 +1,41 @@
-/* The backup of one partition, as a pure core. A series is the runs that were copied from a log, one after the other. A new base begins
- * a new series.
+/* The rules for the backup of one partition. These functions do no I/O.
  *
- * Always: 1. start <= runs_from <= end, and the series has runs exactly if runs_from < end
- *         2. it grows, and goes into a point, only when the leader has shown in its epoch that its log has the last batch
- *         3. no id is used for two bases, so the runs of an old one never count for a new one */
+ * The backup is incremental. Each upload adds a "run", a range of the log's batches. A "series" is the runs
+ * that were copied from one log, one after the other without a gap. When the series can't be continued, the
+ * backup uploads the partition from its start again. That is a new "base", and it begins a new series with a
+ * new id.
+ *
+ * Always:
+ * 1. start <= runs_from <= end (in `saved`), and the series has runs exactly if runs_from < end.
+ * 2. The series grows, and goes into a restore point, only after the current leader has shown, in its current
+ *    epoch, that its log has the series' last batch.
+ * 3. No id is used for two series, so the runs of an old series never count for a new one. */
 #pragma once
 #include "broker/data/replica/log_mark.h"
 #include "bucket/format/point.h"
 #include "log/log.h"
 #include "metadata/kinds/tiers.h"
 
-/* What a point must have of a partition. */
+/* The offsets that a restore point must have of one partition: from `start` to log.end. */
 struct series_goal {
     struct log_mark log;
-    int64_t start, runs_from; /* tiered storage has what lies between */
+    /* Tiered storage has the offsets between these two; the backup uploads the rest. */
+    int64_t start, runs_from;
 };
 
 struct series {
     struct point_partition saved;
     struct series_goal goal;
-    int32_t proven_epoch; /* by rule 2; -1: none */
-    int32_t rewrites;     /* of the log at the last copy in that epoch; -1: unknown */
-    bool has_caught_up;   /* since its base began, it has reached a goal */
+    /* The leader epoch in which the leader has shown that its log continues the series (rule 2). -1 if no
+     * leader has. */
+    int32_t proven_epoch;
+    /* The log's count of rewritten segments (log_mark.rewrites) at the last upload in `proven_epoch`. -1 if
+     * it is unknown. */
+    int32_t rewrites;
+    bool has_caught_up; /* the series has reached a goal at least once since it began */
 };
 
-/* For new bases. */
+/* Supplies the id and the start time for each new series. */
 struct series_source {
     uint64_t last_id;
     int64_t now_ms;
@@ -34,37 +45,56 @@ struct series series_from_point(const struct point_partition *saved, int64_t las
 bool series_has_runs(const struct series *s);
 bool series_is_proven(const struct series *s);
 bool series_is_complete(const struct series *s);
-int64_t series_backlog_bytes(const struct series *s); /* an estimate */
+/* Estimates how many bytes the series still has to upload to reach its goal. */
+int64_t series_backlog_bytes(const struct series *s);
 
-/* Follows the start of the log. Returns false if it has to begin a new base because the log has lost or changed records. */
+/* Sets the offsets that the series must reach, and advances the series' start to the log's start. Returns
+ * false if the log has lost or changed records that the series has. The series then starts over with a new
+ * base. */
 bool series_set_goal(struct series *s, const struct series_goal *goal, struct series_source *source);
 void series_begin_base(struct series *s, struct series_source *source);
-bool series_add_run(struct series *s, const struct run *run);         /* false: it doesn't fit */
-bool series_needs_run(const struct series *s, const struct run *run); /* false: the start has passed it */
-/* Returns true, and no longer counts the run, if the series doesn't need it. */
+/* Appends an uploaded run to the series. Returns false, and adds nothing, if the run belongs to another
+ * series, doesn't continue this one, or goes beyond the goal. */
+bool series_add_run(struct series *s, const struct run *run);
+/* Returns false if the series no longer needs the run, because the run ends at or before saved.runs_from. */
+bool series_needs_run(const struct series *s, const struct run *run);
+/* If the series no longer needs the run, subtracts the run from the series' totals, and returns true.
+ * Otherwise returns false. */
 bool series_drop_run(struct series *s, const struct run *run);
-/* Returns the tier's records, and what the series has after them, for a partition whose log wasn't marked. `tier` may be NULL. */
+/* Describes, for a restore point, a partition whose leader hasn't reported its offsets. The result has the
+ * partition's records in tiered storage, `tier`, and after them whatever the series has already uploaded.
+ * `tier` may be NULL. */
 struct point_partition series_join_tier(const struct series *s, const struct image_tier *tier);
 
 /* ---- what is uploaded again, only to save space ----
  *
- * A pack has runs of many partitions, and stays as long as one of them is needed. So series with similar lifetimes share packs. Their
- * packs then expire as a whole, and a topic that keeps its records for a week is never uploaded again. */
+ * An object in the bucket (a pack) has runs of many partitions, and must stay as long as any of those runs is
+ * needed. So partitions whose records have similar lifetimes share packs. Such packs then expire as a whole,
+ * and a topic that keeps its records for a week never has to be uploaded again. */
 
-/* The first ones are for up to 3 hours, 12 hours, 2 days, 8 days, 32 days and 128 days. A leader uploads in this order, and less than a MiB
- * of runs shares a pack with the next lifetime. So a long-lived run keeps at most that much of shorter-lived ones in the bucket. */
+/* Classes of topics by how long they keep their records. The values 0 to 5 stand for up to 3 hours, 12 hours,
+ * 2 days, 8 days, 32 days and 128 days. A leader uploads the classes in this order, into separate packs. Only
+ * a rest of less than 1 MiB shares a pack with the next class. So a long-lived run keeps at most 1 MiB of
+ * shorter-lived runs in the bucket. */
 enum lifetime { LIFETIME_SHORTEST, LIFETIME_COMPACTED = 6, LIFETIME_UNLIMITED };
 enum lifetime lifetime_of(const struct log_config *settings, bool is_tiered);
 
-/* A renewal is a new base that frees enough of the bucket, or of its lists, to be worth its upload. */
+/* Whether a partition should be uploaded again from its start (a "renewal"), because that frees enough space
+ * in the bucket, or shortens the lists of runs enough, to be worth the upload. */
 enum renewal {
     RENEWAL_NONE,
-    RENEWAL_DUE, /* if the budget allows it. Points go on with this series until the new one has caught up */
-    RENEWAL_OVERDUE /* that hasn't worked, so complete points wait for the new one */
+    /* Renew if the budget allows it. Restore points go on using the old series until the new series has
+     * caught up. */
+    RENEWAL_DUE,
+    /* A renewal beside the old series hasn't worked. So the series starts over, and complete restore points
+     * wait for it. */
+    RENEWAL_OVERDUE
 };
 enum renewal series_renewal(const struct series *s, enum lifetime lifetime, int64_t now_ms,
                             int64_t retention_ms);
 
-/* The budget. Each byte of new records earns a quarter of a byte for renewals, and each point a MiB. A renewal begins only while there is
- * credit, but may overdraw it. For example, after a renewal of 100 GB the next one waits until 400 GB of new records are uploaded. */
+/* Returns the new budget, in bytes, for uploading partitions again only to save space (renewals). Each byte
+ * of new records earns a quarter of a byte of credit, and each restore point earns 1 MiB. A renewal begins
+ * only while there is credit, but may overdraw it. For example, after a renewal of 100 GB, the next renewal
+ * waits until 400 GB of new records are uploaded. */
 int64_t renewal_credit_after(int64_t credit, int64_t new_bytes, int64_t renewed_bytes, bool is_point);

@@ -1,6 +1,7 @@
-/* Runs the rounds of bucket/sweep/sweep.h while this broker owns the backup (owner.h), and reports their problems.
+/* Runs the bucket's garbage collection (bucket/sweep/sweep.h) every few minutes, while this broker is the one
+ * that writes the restore points (owner.h). It also reports the problems that the garbage collection meets.
  *
- * Loop: the first serving loop. On the others, and without a bucket, the sweeper is NULL. */
+ * Loop: the first serving loop. On the other loops, and on a broker without a bucket, the sweeper is NULL. */
 #pragma once
 #include "broker/node/node.h"
 

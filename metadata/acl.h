@@ -80,7 +80,9 @@ struct image_acl {
 
 struct acl_question {
     struct principal who;
-    const uint8_t *ip; /* the client's address, in 16 bytes; NULL matches the host of every ACL */
+    /* The client's address, in 16 bytes. NULL asks whether the operation is allowed from at least one
+     * address: then a denial counts only if it is for all hosts. */
+    const uint8_t *ip;
     enum acl_operation operation;
     enum acl_resource type;
     struct slice name;

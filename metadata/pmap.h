@@ -9,7 +9,7 @@
  *         to the maps that contain it. A value's key lies inside the value, and never changes. Nodes without
  *         references go to a free list, which frees them later, in steps.
  * Edits:  pmap_put(), pmap_edit() and pmap_remove() change the map *m. Nodes that only *m uses are changed in
- * place, and shared nodes are copied first. So many edits of one map copy each node at most once.
+ *         place, and shared nodes are copied first. So many edits of one map copy each node at most once.
  * Always: keys rise strictly in slice_cmp() order; all leaves are equally deep; no node is empty (an empty
  *         map has no root). */
 #pragma once

@@ -1,13 +1,20 @@
-/* The Raft algorithm for one server: events go in, effects come out. It uses raft_step() of the raft library. Only core.c calls that
- * library, and lists the rules that it needs.
+/* The Raft algorithm for one server, without I/O. The caller passes in an *event*, such as a message or a
+ * timeout, and gets back *effects*, such as entries to store and messages to send. The algorithm itself is
+ * raft_step() of the raft library (cowsql/raft). Only core.c calls that library, and the head of core.c lists
+ * the rules that the library needs.
  *
  *     core_set_event(core, &event, now);
  *     while (core_step(core, &effects))
- *         carry them out, in the order of struct core_effects
+ *         carry out the effects, in the order of the fields of struct core_effects
  *
- * Loop:   any single loop. No clock, no file, no socket: time arrives with each event.
- * Memory: effects are valid until the next core_step(), an event until core_step() returns false.
- * Always: core_committed() never decreases, and everything up to it is on this node's disk and in `log`, or in the snapshot. */
+ * An *entry* is one record batch, and Raft numbers the entries by their *index*. Raft's term is called the
+ * epoch, as in Kafka.
+ *
+ * Loop:   any single loop. No clock, no file, no socket: the time arrives with each event.
+ * Memory: effects are valid until the next core_step(). An event must stay valid until core_step() returns
+ *         false.
+ * Always: core_committed() never decreases. Every entry up to core_committed() is either on this node's disk
+ *         and in `log`, or is covered by the snapshot. */
 #pragma once
 #include "metadata/snapshot.h"
 #include "metadata/voters.h"
@@ -19,8 +26,9 @@
 #error "weir needs libraft 0.22.1: see deploy/libraft.mk"
 #endif
 
-/* A snapshot, or only its position in the log. `voters` also has the indexes of its
- * last entry and of its configuration. An offset of -1 means that there is none. */
+/* Describes a snapshot without its contents: where it ends in the log, and the voters at that point. `voters`
+ * also has the Raft indexes of the snapshot's last entry, and of the entry that lists these voters. An
+ * id.offset of -1 means that there is no snapshot. */
 struct core_snapshot {
     struct snapshot_id id;
     struct voters voters;
@@ -34,11 +42,13 @@ struct core_settings {
 
 enum core_event_type {
     CORE_TIMEOUT,   /* core_deadline() has passed */
-    CORE_MESSAGE,   /* from another server, with the `entries` of an append */
-    CORE_SUBMIT,    /* this leader appends `batch`, which has its offsets, epoch and stamp */
-    CORE_CONFIGURE, /* this leader appends the new configuration `voters` */
-    CORE_STORED,    /* `write` is on disk */
-    CORE_SNAPSHOT,  /* this server has written a snapshot; `trailing` entries before its end stay in memory */
+    CORE_MESSAGE,   /* `message` has come from another server; for an append, `entries` has its entries */
+    CORE_SUBMIT,    /* this leader appends `batch`, whose offsets, epoch and stamp (stamp.h) are set */
+    CORE_CONFIGURE, /* this leader appends an entry with the new list of voters, `voters` */
+    CORE_STORED,    /* the write with the number `write` has reached the disk */
+    /* This server has written `snapshot`. The last `trailing` entries that the snapshot covers stay in
+     * memory. */
+    CORE_SNAPSHOT,
     CORE_CATCH_UP, /* this leader starts replicating to `server`, which doesn't vote yet; see core_catch_up_status() */
     CORE_TRANSFER,  /* this leader transfers leadership to `server`; see core_is_transferring() */
     CORE_STEP_DOWN, /* this leader becomes a follower */
@@ -48,7 +58,7 @@ enum core_event_type {
 struct core_event {
     enum core_event_type type;
     struct raft_message *message;
-    /* The entries of an append; the core takes ownership of the batches that it adds to its log. */
+    /* The entries of a received append. The core takes ownership of the batches that it adds to its log. */
     struct entry *entries;
     const struct core_snapshot *snapshot;
     struct slice batch;
@@ -59,18 +69,21 @@ struct core_event {
 };
 
 struct core_now {
-    int64_t ms;      /* monotonic */
-    int64_t wall_ms; /* for the time in control batches */
+    int64_t ms;      /* on a monotonic clock */
+    int64_t wall_ms; /* on the wall clock, for the timestamps of control batches */
 };
 
-/* The caller must carry these out in this order. */
+/* What the caller must do after one step of the Raft algorithm. The caller carries out these effects in the
+ * order of the fields. */
 struct core_effects {
     bool failed;    /* the leader's log contradicts entries that have committed here: this server must stop */
-    bool vote;      /* epoch or vote has changed: store it before doing any of the following */
-    uint64_t first; /* the index of the first entry to write; the log on disk is truncated there first */
+    bool vote;      /* the epoch or the vote has changed: store both before the effects below */
+    uint64_t first; /* the index of the first entry to write; first truncate the log on disk there */
     unsigned n;     /* the number of entries to write */
     bool cut;       /* existing entries from `first` on are discarded */
-    const struct raft_message *messages; /* to send; an append refers to its entries in `log` by index */
+    /* The messages to send. An append doesn't contain its entries, but refers to the entries in core.log by
+     * index. */
+    const struct raft_message *messages;
     unsigned n_messages;
 };
 
@@ -78,20 +91,22 @@ struct core {
     struct entries log;
     struct voters_log voters;
     int32_t server_id;
-    bool observes;   /* the library doesn't run, and the caller adds to `log` and `voters` */
-    uint64_t stored; /* the last entry on this server's disk */
+    /* This node is an observer: the raft library doesn't run, and the caller itself adds to `log` and
+     * `voters`. */
+    bool observes;
+    uint64_t stored; /* the index of the last entry that is on this server's disk */
 
     /* ---- core.c's own ---- */
-    struct heap *heap; /* NULL: the library isn't running */
+    struct heap *heap; /* NULL while the raft library isn't running */
     const char *cluster_id;
     struct raft_heap raft_heap;
     struct raft raft;
-    struct snapshot_id snapshot; /* the end offset and epoch of the library's snapshot */
+    struct snapshot_id snapshot; /* the end offset and epoch of the snapshot that the raft library knows */
     uint64_t snapshot_index;
     uint64_t commit;
-    uint64_t settled; /* the last configuration that the library knows to be committed */
+    uint64_t settled; /* the index of the last list of voters that the raft library knows to be committed */
     uint64_t writes;
-    int32_t led; /* the epoch of `barrier` */
+    int32_t led; /* the last epoch in which this server led; `barrier` is the index of its first entry */
     uint64_t barrier;
     const struct core_event *event;
     struct core_now now;
@@ -103,36 +118,48 @@ struct core {
 struct core_disk {
     int32_t server_id;
     bool observes;        /* this node doesn't vote, or not yet */
-    int32_t epoch, voted; /* voted is a server id; 0: none */
+    int32_t epoch, voted; /* `voted` is the server id that got this server's vote in `epoch`, or 0 */
     struct core_snapshot snapshot;
-    struct entries log; /* after the snapshot */
+    struct entries log; /* the entries after the snapshot */
     struct voters_log voters;
 };
-void core_load(struct core *c, const struct core_disk *disk); /* takes ownership of the entries */
+/* Initializes the core with the state from the disk, and takes ownership of the entries in disk->log. */
+void core_load(struct core *c, const struct core_disk *disk);
 /* Starts the raft library for a voter, after core_load(). Call core_step() afterwards, and carry out the effects. */
 void core_start(struct core *c, const struct core_settings *s, const struct core_disk *disk,
                 struct core_now now);
-void core_close(struct core *c); /* the caller must free `log` */
+void core_close(struct core *c); /* the caller must still free c->log */
 
 void core_set_event(struct core *c, const struct core_event *e, struct core_now now);
-bool core_step(struct core *c, struct core_effects *out); /* false: nothing is left to do */
+/* Does the next step for the event of core_set_event(), and puts the step's effects into `out`. Returns false
+ * if nothing is left to do. */
+bool core_step(struct core *c, struct core_effects *out);
 
-int64_t core_deadline(const struct core *c); /* ms: when CORE_TIMEOUT is due */
+/* Returns the time, in ms of the monotonic clock, at which the caller must pass in CORE_TIMEOUT. */
+int64_t core_deadline(const struct core *c);
 int32_t core_epoch(const struct core *c);
-int32_t core_voted(const struct core *c); /* server id; 0: nobody */
+/* Returns the server id for which this server has voted in the current epoch, or 0 if it hasn't voted. */
+int32_t core_voted(const struct core *c);
 bool core_leads(const struct core *c);
-int32_t core_leader(const struct core *c);      /* the server id of this follower's leader; 0: unknown */
-uint64_t core_last_index(const struct core *c); /* index of the last entry */
+/* Returns the server id of the leader that this server follows, or 0 if it follows none. */
+int32_t core_leader(const struct core *c);
+uint64_t core_last_index(const struct core *c); /* returns the index of the log's last entry */
 uint64_t core_committed(const struct core *c);
-bool core_may_configure(const struct core *c); /* this leader may begin a new configuration now (rule 6a) */
-/* Index of the barrier, the first entry of this leader's epoch. When it
- * has committed, so has everything before it. 0: this server doesn't lead. */
+/* Returns true if this leader may change the voters now: the first entry of its epoch and the previous change
+ * have committed (rule 6a of core.c). */
+bool core_may_configure(const struct core *c);
+/* Returns the index of the barrier, which is the first entry of this leader's epoch. Once the barrier has
+ * committed, so has everything before it. Returns 0 if this server doesn't lead. */
 uint64_t core_barrier(const struct core *c);
-/* The last entry that the server has stored; 0: unknown. */
+/* Returns the index of the last entry that `server` is known to have stored, or 0 if that is unknown. */
 uint64_t core_match(const struct core *c, int32_t server);
-/* True if this server has voted for another one, or leads other voters. Other servers may then have entries of this epoch. */
+/* Returns true if this server has voted for another server, or leads a quorum with other voters. Other
+ * servers may then have entries of the current epoch. */
 bool core_vote_affects_others(const struct core *c);
 bool core_is_transferring(const struct core *c);
-int core_catch_up_status(const struct core *c, int32_t server); /* RAFT_CATCH_UP_… */
-/* The offset at which the entry ends, and its epoch. An offset of -1 means that the entry isn't in memory. */
+/* Returns how far a new voter has got with copying the log, as one of the raft library's RAFT_CATCH_UP_…
+ * values. */
+int core_catch_up_status(const struct core *c, int32_t server);
+/* Returns the offset after the last record of entry `index`, and the entry's epoch. The offset is -1 if the
+ * entry isn't in memory. */
 struct snapshot_id core_position_after(const struct core *c, uint64_t index);

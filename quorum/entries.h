@@ -1,9 +1,12 @@
-/* The entries of the metadata log that a node keeps in memory. A voter keeps the entries after its snapshot, and some earlier ones for
- * lagging voters. An observer keeps the entries that its broker hasn't received yet. One entry is one record batch. Raft counts entries
- * (`index`), the log counts records (`offset`).
+/* The part of the metadata log that a node keeps in memory. An *entry* is one record batch. Raft numbers
+ * entries (`index`), whereas Kafka's log numbers records (`offset`), so an entry of three records takes one
+ * index and three offsets.
+ *
+ * A voter keeps the entries after its snapshot, and some earlier entries for voters that lag. An observer
+ * keeps the entries that it hasn't yet delivered to its broker.
  *
  * Loop:   the control loop.
- * Memory: each entry owns its batch, in `heap`.
+ * Memory: each entry owns its batch, which is allocated from `heap`.
  * Always: indexes and offsets have no gaps, and epochs never decrease. */
 #pragma once
 #include "base/containers/vector.h"
@@ -16,18 +19,19 @@ struct entry {
     int32_t epoch;
     enum entry_kind kind;
     struct slice batch;
-    uint64_t write; /* the write that stores it (core.h) */
+    uint64_t write; /* the number of the disk write that stores this entry (CORE_STORED in core.h) */
 };
 
-struct voters entry_voters(const struct entry *e, struct heap *h); /* decodes an entry of kind ENTRY_VOTERS */
+/* Decodes the list of voters from an entry of the kind ENTRY_VOTERS. */
+struct voters entry_voters(const struct entry *e, struct heap *h);
 /* Decodes the voters from a control batch that Kafka has written. Returns false for any other entry, also for weir's ENTRY_VOTERS. */
 bool entry_kafka_voters(const struct entry *e, struct heap *h, struct voters *out);
 
 struct entries {
     struct heap *heap;
     VECTOR(struct entry);
-    uint64_t first; /* index of the first entry */
-    int64_t base;   /* its first offset */
+    uint64_t first; /* the Raft index of the first entry */
+    int64_t base;   /* the first offset of the first entry */
 };
 
 void entries_init(struct entries *b, struct heap *h);
@@ -35,28 +39,38 @@ void entries_drop(struct entries *b);
 /* Removes all entries. The next entry will have this index and begin at this offset. */
 void entries_restart(struct entries *b, uint64_t index, int64_t offset);
 void entries_add(struct entries *b, const struct entry *e); /* takes ownership of the entry's batch */
-/* Appends copies of the batches, and stops at the first that is incomplete, corrupt or out of sequence. `epoch` is the epoch of the
- * preceding entry. Returns E_EOF if all were appended. */
+/* Appends a copy of each batch in `batches` as an entry, and stops at the first batch that is incomplete,
+ * corrupt or out of sequence. `epoch` is the epoch of the entry before these batches. Returns E_EOF if all
+ * batches were appended. */
 enum err entries_read(struct entries *b, struct slice batches, int32_t epoch);
-void entries_truncate(struct entries *b, uint64_t index); /* removes this entry and those after it */
-void entries_forget(struct entries *b, uint64_t index);   /* removes this entry and those before it */
+void entries_truncate(struct entries *b, uint64_t index); /* removes entry `index` and all later ones */
+void entries_forget(struct entries *b, uint64_t index);   /* removes entry `index` and all earlier ones */
 
-uint64_t entries_next(const struct entries *b);                          /* index of the next entry */
-int64_t entries_end(const struct entries *b);                            /* first offset of the next entry */
-const struct entry *entries_at(const struct entries *b, uint64_t index); /* NULL: it isn't in memory */
-/* The first offset of an entry in memory, or of the next entry. */
+/* Returns the index that the next entry will get. */
+uint64_t entries_next(const struct entries *b);
+/* Returns the offset at which the next entry will begin. */
+int64_t entries_end(const struct entries *b);
+/* Returns the entry with this Raft index, or NULL if that entry isn't in memory. */
+const struct entry *entries_at(const struct entries *b, uint64_t index);
+/* Returns the offset at which entry `index` begins. The entry must be in memory, or be the next entry to be
+ * added. */
 int64_t entries_offset(const struct entries *b, uint64_t index);
 
-/* The newest configuration of voters in a log, and the previous one, with the indexes of their entries. At most one is uncommitted. If
- * that one is truncated, the previous one applies again. */
+/* The newest configuration (list of voters) in a log, and the previous configuration, with the Raft indexes
+ * of their entries. At most the newest is uncommitted. If its entry is truncated, the previous configuration
+ * applies again. */
 struct voters_log {
     struct voters now, before;
     uint64_t index, before_index;
 };
 void voters_log_add(struct voters_log *l, const struct voters *v, uint64_t index);
-/* Replaces both configurations with one that is known to be committed, such as a snapshot's. */
+/* Replaces both lists of voters with `v`, which is known to be committed, such as the list from a
+ * snapshot. */
 void voters_log_restart(struct voters_log *l, const struct voters *v, uint64_t index);
-/* Truncates the log from this entry on. Returns false if that would remove two configurations, because one of them has committed. */
+/* Forgets the list of voters at entry `index` or later, because the log is truncated there. Returns false if
+ * that would remove both lists, which is impossible in a correct log, because the older list has
+ * committed. */
 bool voters_log_truncate(struct voters_log *l, uint64_t index);
-/* The newest configuration at or before entry `index`. */
+/* Returns the newest list of voters at or before entry `index`, and sets *at to the index of that list's
+ * entry. */
 const struct voters *voters_log_at(const struct voters_log *l, uint64_t index, uint64_t *at);

@@ -1,4 +1,5 @@
-/* What all modules of one quorum share. It doesn't change after quorum_start(). */
+/* The settings, callbacks and resources that all modules of one quorum share. None of them changes after
+ * quorum_start(). */
 #pragma once
 #include "base/check.h"
 #include "base/trace.h"
@@ -8,12 +9,13 @@ struct quorum_env {
     struct io *io;
     struct heap *heap;
     struct loop *control;
-    struct free_list *free_list; /* the control loop's */
+    struct free_list *free_list; /* where the control loop's old images wait to be freed */
     struct quorum_settings settings;
     struct quorum_ops ops;
 };
 
-/* Tells the broker of new voters, and of their addresses. */
+/* Reports a new list of voters through the callbacks: first each voter's address, and then that the voters
+ * have changed. */
 static inline void announce_voters(const struct quorum_ops *ops, const struct voters *v)
 {
     for (int i = 0; i < v->n && ops->address; i++)

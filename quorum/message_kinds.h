@@ -1,4 +1,5 @@
-/* Makes a message of each kind in proto/quorum.proto from the fields of that kind:
+/* Macros that build the protobuf messages between voters (proto/quorum.proto). There is one macro for each
+ * kind of message, and its arguments set that kind's fields:
  *
  *     Quorum__Message m = MESSAGE_VOTE(.last_index = 7, .pre_vote = true);
  *
@@ -21,7 +22,8 @@
 #define MESSAGE_TAKEOVER_SNAPSHOT(...)                                                                       \
     MESSAGE_OF(TAKEOVER_SNAPSHOT, TakeoverSnapshot, takeover_snapshot, __VA_ARGS__)
 
-/* protobuf-c spells the name of a kind in three ways. */
+/* The macro takes the kind's name three times, because protobuf-c spells it in three ways: APPEND_RESULT,
+ * AppendResult and append_result. */
 #define MESSAGE_OF(KIND, Kind, kind, ...)                                                                    \
     ((Quorum__Message){                                                                                      \
         .base.descriptor = &quorum__message__descriptor,                                                     \

@@ -1,6 +1,6 @@
 /* Builds Fetch and FetchSnapshot requests for the metadata log, and reads their responses. On the controller
- * listeners the metadata log is a topic with a fixed id. Observers and tools send both requests. A voter that
- * fell behind sends FetchSnapshot. */
+ * listeners, the metadata log is a topic with a fixed id. Observers and tools send both requests. A voter
+ * that has fallen behind sends only FetchSnapshot. */
 #pragma once
 #include "base/err.h"
 #include "base/mem.h"
@@ -22,28 +22,32 @@ struct FetchSnapshotResponse;
     } /* AAAAAAAAAAAAAAAAAAAAAQ */
 
 enum {
-    METADATA_FETCH_BYTES =
-        64 << 10,                  /* the size of one response, which a follower processes in one callback */
+    /* The size of one Fetch response. The receiver processes a whole response in one callback. */
+    METADATA_FETCH_BYTES = 64 << 10,
     SNAPSHOT_PIECE_BYTES = 1 << 20 /* the size of one FetchSnapshot response */
 };
 
 struct metadata_reader {
-    struct slice cluster_id; /* null: any */
-    int32_t node;            /* -1: a tool */
+    struct slice cluster_id; /* null if any cluster will do */
+    int32_t node;            /* the reader's node id; -1 for a tool */
     struct uuid directory_id;
 };
 
-/* Asks for the log from `offset` on. epoch: that of the record before `offset`. */
+/* Builds a Fetch request for the metadata log from `offset` on. `epoch` is the leader epoch of the record
+ * before `offset`. */
 struct FetchRequest *metadata_fetch_request(struct arena *a, const struct metadata_reader *reader,
                                             int64_t offset, int32_t epoch, int32_t max_bytes);
-/* Finds the response's only partition, and returns its error. *p is NULL after E_MALFORMED and after an error
- * of the whole response. */
+/* Sets *p to the only partition of a Fetch response, and returns that partition's error. *p is NULL after
+ * E_MALFORMED, and after an error of the whole response. */
 enum err metadata_fetch_read(const struct FetchResponse *out, const struct FetchResponse_PartitionData **p);
 
 struct FetchSnapshotRequest *snapshot_fetch_request(struct arena *a, const struct metadata_reader *reader,
                                                     struct snapshot_id id, int64_t at, int32_t max_bytes);
-/* Returns the node's error, or E_MALFORMED if the response is about something else. */
+/* Reads a FetchSnapshot response: `piece` gets the bytes, and *size the size of the whole snapshot. Returns
+ * the error that the responding node has sent, or E_MALFORMED if the response isn't about the snapshot `id`
+ * and the position `at`. */
 enum err snapshot_piece_read(const struct FetchSnapshotResponse *out, struct snapshot_id id, int64_t at,
                              int64_t *size, struct slice *piece);
-/* The records without the batches at or above the high watermark. Kafka sends those too, and a later leader may replace them. */
+/* Returns the committed batches of a Fetch response, which are those below the high watermark. Kafka also
+ * sends uncommitted batches, which a later leader may replace. */
 struct slice metadata_fetch_committed(const struct FetchResponse_PartitionData *p);

@@ -1,12 +1,16 @@
-/* A stamp says where a batch of the metadata belongs. Nothing else in a batch names its cluster, and its CRC covers neither its offset nor
- * its epoch. So a bad disk could show another cluster's batch, or win an election with a raised epoch.
+/* A *stamp* is a number in each batch of the metadata log that says where the batch belongs: to which
+ * cluster, offset and epoch. Nothing else in a Kafka batch names its cluster, and the batch's CRC covers
+ * neither its offset nor its epoch. Without stamps, a bad disk could show another cluster's batch, or win an
+ * election with a raised epoch.
  *
- * 1. The node that creates a batch stamps it, and all others copy its bytes.
- * 2. A node doesn't start with a batch whose stamp is wrong, and doesn't take one from its leader.
- * 3. The stamp is in the base sequence, which the CRC covers, and which means nothing without a producer id. Kafka
- *    ignores it. Its own batches have -1 there, and fit anywhere.
+ * 1. The node that creates a batch stamps it, and all other nodes copy the batch's bytes.
+ * 2. A node doesn't start if one of its batches has a wrong stamp, and doesn't accept such a batch from its
+ *    leader.
+ * 3. The stamp is in the batch's base sequence. The CRC covers that field, and the field means nothing
+ *    without a producer id, so Kafka ignores the stamp. Kafka's own batches have -1 there, and are accepted
+ *    anywhere.
  *
- * If `cluster_id` is NULL, nothing is stamped and everything fits.
+ * If `cluster_id` is NULL, no batch is stamped, and every batch is accepted.
  *
  * Loop: any. */
 #pragma once
@@ -21,7 +25,8 @@ static inline bool has_stamp(const struct batch_view *v)
 void stamp_log_batches(struct slice batches, const char *cluster_id);
 bool stamps_fit_log(struct slice batches, const char *cluster_id);
 
-/* The batches begin at byte `position` of the snapshot's file. */
+/* These two write and check the stamps of batches of the snapshot `id`. `batches` begins at byte `position`
+ * of the snapshot's file. */
 void stamp_snapshot_batches(struct slice batches, const char *cluster_id, struct snapshot_id id,
                             int64_t position);
 bool stamps_fit_snapshot(struct slice batches, const char *cluster_id, struct snapshot_id id,

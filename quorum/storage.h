@@ -1,31 +1,37 @@
-/* The quorum's DISK loop. It opens the log, and then writes batches in the order requested. Writes that arrive during a sync share the
- * next one. This node's own snapshots are written between them, step by step.
+/* Does the quorum's file I/O on a DISK loop, a thread of its own, so that the control loop needn't wait for
+ * the disk. That loop opens the log, and then writes batches in the order in which they were requested. All
+ * writes that arrive during one sync share the next sync. This node's own snapshots are written between those
+ * writes, step by step.
  *
- * Loop:   calls and callbacks on the control loop. Only storing a vote waits for the disk.
- * Order:  writes end in the order requested. One that ends without an error is on disk.
- * Errors: the first one is reported once, by `failed`, and ends all writes.
- * Full:   on a full disk, writes and the opening wait and keep their order. After storage_end_waits() a full disk is an error. */
+ * Loop:   calls and callbacks run on the control loop. Only the storing of a vote waits for the disk.
+ * Order:  writes end in the order in which they were requested. A write that ends without an error is on
+ *         disk.
+ * Errors: the first error is reported once, through `failed`, and ends all writes.
+ * Full:   on a full disk, writes and the opening of the files wait, and keep their order. After
+ *         storage_end_waits(), a full disk is an error. */
 #pragma once
 #include "base/call.h"
 #include "quorum/env.h"
 #include "quorum/opening.h"
 
-/* The disk's space as the control loop knows it. It is updated by each completed write, and regularly while the disk is full. */
+/* Whether the metadata disk is full, as far as the control loop knows. Each completed write updates this, and
+ * it is also updated regularly while the disk is full. */
 struct disk_space {
-    bool on_reserve; /* writes use the reserve (log/dir/reserve.h) */
-    bool is_full;    /* the reserve is used up too, so writes wait */
+    bool on_reserve; /* the disk is full, so writes use the reserved space (log/dir/reserve.h) */
+    bool is_full;    /* the reserved space is used up too, so writes wait */
 };
 
 struct storage_write {
-    uint64_t id;        /* entry.write of its entries */
-    struct slice bytes; /* batches, one after the other; owned */
-    int64_t offset;     /* of the first batch; the log is truncated to this offset first */
-    int32_t epoch;      /* of the last batch */
+    uint64_t id;        /* the number of this write, which its entries have in entry.write */
+    struct slice bytes; /* the batches, one after the other; this struct owns them */
+    int64_t offset;     /* the first batch's offset; before the write, the log is truncated to this offset */
+    int32_t epoch;      /* the epoch of the last batch */
     void (*done)(struct storage_write *w);
     struct storage *storage;
     enum err err;
     struct disk_space space;
-    int64_t sync_ns; /* of the writes that share a sync, the first has its duration */
+    /* The duration of the sync. If several writes share a sync, only the first write has the duration. */
+    int64_t sync_ns;
     struct msg call;
     struct list link; /* in storage.queue */
 };
@@ -37,81 +43,95 @@ struct storage_piece {
     struct snapshot_id id;
     int64_t at, size; /* the position of the piece, and the size of the file */
     struct slice bytes;
-    bool last; /* the last piece; the complete file is then validated by loading it */
+    bool last; /* this is the last piece; the complete file is then validated by loading it */
     enum err err;
 };
 
-/* Changes to make to the files before they are opened. */
+/* Changes that storage_open() makes to the quorum's files before it reads them. */
 struct storage_changes {
-    bool begin_log;             /* begins the log, as the fixed voters have agreed */
-    struct snapshot_id install; /* replaces the log with this fetched snapshot; offset 0: none */
-    /* Records that the configuration with this index has removed this server; 0: none has. */
+    bool begin_log;             /* create a new log, as the fixed voters have agreed (initial_voters.h) */
+    struct snapshot_id install; /* replace the log with this fetched snapshot, unless its offset is 0 */
+    /* If not 0: record that the list of voters at this Raft index has removed this server. */
     int64_t removed_by;
-    int64_t delivered; /* the log must still reach this offset; a removal truncates it there */
-    struct takeover_permission takeover; /* if it names any voters: takes part in a takeover */
+    /* The broker has been given all records before this offset, so the reopened log must still reach it. With
+     * `removed_by`, the log is truncated there. */
+    int64_t delivered;
+    /* If this names any voters, take part in a takeover from Kafka (takeover.h). */
+    struct takeover_permission takeover;
 };
 
 struct storage {
     const struct quorum_env *env;
     void (*opened)(struct storage *s);
     void (*failed)(struct storage *s, enum err err, const char *what);
-    /* The writing of a snapshot has ended. `good` is false if it was postponed, or has failed. */
+    /* Called when the writing of a snapshot has ended. `good` is false if the snapshot was postponed, or has
+     * failed. */
     void (*written)(struct storage *s, bool good);
     bool waits_ended; /* storage_end_waits() was called */
     struct disk_space space;
-    int writes;          /* the number of writes in flight */
+    int writes;          /* the number of writes that haven't ended yet */
     struct opened found; /* the result of opening the files, for opened() */
     int64_t log_start;   /* the log's first offset */
     struct core_snapshot newest;
-    int64_t newest_bytes;      /* the size of its file; valid in written() */
-    struct quorum_state state; /* as on disk */
+    int64_t newest_bytes;      /* the size of the newest snapshot's file; valid in written() */
+    struct quorum_state state; /* the epoch and the vote, as they are on disk */
     struct histogram syncs;
 
     /* ---- storage.c's own ---- */
     struct loop *loop;
     struct storage_changes changes;
-    struct msg open, snapshot_call, stop, report; /* calls; `report` comes from the DISK loop */
+    /* Messages between the two loops. `report` goes from the DISK loop to the control loop, and the others
+     * begin on the control loop. */
+    struct msg open, snapshot_call, stop, report;
     struct msg fail, end_waits;
     bool open_succeeded;
-    int32_t closed_epoch; /* Kafka would not vote in this epoch or before */
-    bool has_kafka_state; /* weir's version of Kafka's quorum-state is on disk */
+    /* If Kafka started on these files, it would not vote in this epoch or an earlier one. */
+    int32_t closed_epoch;
+    bool has_kafka_state; /* weir has written a file quorum-state for Kafka, which is still on disk */
     const struct image *image;
     struct core_snapshot snapshot;
     bool snapshot_good;
     int64_t snapshot_log_start;
     struct msg *stopped;
-    struct disk_space space_seen, space_opened; /* passed to the control loop by `report` and by `open` */
-    int64_t responded_ns; /* the DISK loop's last response, or the first write after an idle time */
-    int64_t silence_ns;   /* how long it hadn't responded when that was last logged; 0: not logged */
-    /* DISK loop */
+    /* The disk's state, which the DISK loop passes to the control loop: space_seen with `report`, and
+     * space_opened with `open`. */
+    struct disk_space space_seen, space_opened;
+    /* When the DISK loop last responded, or when the first write after an idle time was requested. */
+    int64_t responded_ns;
+    /* How long the DISK loop had been silent when its silence was last logged. 0 if it wasn't logged. */
+    int64_t silence_ns;
+    /* The fields below belong to the DISK loop. */
     struct quorum_files files;
-    struct list queue; /* of struct storage_write */
+    struct list queue; /* the writes that wait: struct storage_write */
     bool working, is_full, unopened, ending, failure_reported, watching;
     int64_t end_sync_due_ns;
     struct timer retry;
     struct msg work;
 };
 
-/* Opens the files. The caller has set `env` and the callbacks. */
+/* Starts the DISK loop, and opens the files. The caller has set s->env and the callbacks. */
 void storage_start(struct storage *s);
 /* Opens or reopens the files, and then calls opened() or failed(). No write may be in flight. */
 void storage_open(struct storage *s, struct storage_changes changes);
 
-/* Writes copies of the entries from `first` on. */
+/* Writes copies of the entries of `log`, from index `first` on, and calls `done` when the write has ended. */
 void storage_write(struct storage *s, const struct entries *log, uint64_t first,
                    void (*done)(struct storage_write *w));
-/* Returns true if writes have waited at least `least_ns` for the disk. Logs that, and again each time the wait has doubled. */
+/* Returns true if writes have been waiting for the disk for at least `least_ns`. The function logs such a
+ * wait, and logs it again each time its duration has doubled. */
 bool storage_hangs(struct storage *s, int64_t least_ns);
 
-/* Stores epoch and vote before it returns. The control loop waits for the disk. */
+/* Stores the epoch and the vote on disk before it returns. So this call blocks the control loop. */
 enum err storage_write_vote(struct storage *s, int32_t epoch, int32_t voted);
-/* Keeps Kafka from using the stored epoch again (quorum_state.h). The first call in an epoch may wait for the disk, as above. */
+/* Makes sure that a Kafka that starts on these files doesn't use the stored epoch again (quorum_state.h). The
+ * first call in an epoch may block the control loop until the disk has written. */
 enum err storage_close_epoch_to_kafka(struct storage *s);
 /* Writes a snapshot of the image, which must stay valid until written(). Only one snapshot is written at a time. */
 void storage_write_snapshot(struct storage *s, const struct image *image, const struct core_snapshot *place);
 /* Writes a piece of a fetched snapshot. `p` must stay valid until `done` is called. */
 void storage_write_piece(struct storage *s, struct storage_piece *p, msg_fn done);
-/* Carries out quorum_read(); the caller has set what this node knows of the log and its leader. */
+/* Carries out quorum_read() on the DISK loop. The caller has already set r->committed, r->leader and
+ * r->epoch. */
 void storage_read(struct storage *s, struct quorum_read *r);
 
 void storage_end_waits(struct storage *s);

@@ -1,42 +1,48 @@
-/* A controller's metadata log during a takeover (takeover.h). Kafka may have written any part of it, so it has offsets and epochs, but no
- * Raft indexes that others share.
+/* A controller's metadata log while weir takes that log over from Kafka (takeover.h). Kafka may have written
+ * any part of the log. So the batches have offsets and epochs, but no Raft indexes on which the voters agree.
  *
- * Loop:   a DISK loop, or a thread without one; blocking calls. Each change is on disk when its call returns.
- * Errors: the first one is kept in files.err and files.what. After it, only takeover_log_close() may be called.
- * Always: the entries, the image and the voters are those of the whole log, committed or not. */
+ * Loop:   a DISK loop, or a thread without a loop, because the calls block. Each change is on disk when its
+ *         call returns.
+ * Errors: the first error is kept in files.err and files.what. After an error, only takeover_log_close() may
+ *         be called.
+ * Always: `entries`, `draft` and `voters` reflect the whole log, including batches that haven't committed. */
 #pragma once
 #include "quorum/quorum_files.h"
 
 struct takeover_log {
     struct quorum_files files;
     struct takeover_permission permission; /* what `weir migrate take-over` has stored */
-    int32_t epoch;          /* as stored: the last one in which this directory may have voted */
-    struct entries entries; /* after the newest snapshot */
+    int32_t epoch;          /* the stored epoch: the last epoch in which this directory may have voted */
+    struct entries entries; /* the batches after the newest snapshot */
     struct image *draft;
-    struct voters voters; /* those that vote, as Kafka would find them */
-    bool names_voters;    /* the log has them; otherwise they come from the settings */
-    bool was_voter;       /* this node was one before their last change */
+    struct voters voters; /* the voters that have a vote, as Kafka would find them */
+    bool names_voters;    /* `voters` comes from the log; otherwise it comes from the settings */
+    bool was_voter;       /* this node was a voter before the last change of the voters */
 };
 
-/* Call takeover_log_close() afterwards, even after an error. */
+/* Opens and reads the log. Call takeover_log_close() afterwards, even after an error. */
 enum err takeover_log_open(struct takeover_log *l, struct io *io, const struct quorum_settings *settings);
 enum err takeover_log_close(struct takeover_log *l);
 
 struct snapshot_id takeover_log_end(const struct takeover_log *l);
-/* Returns where the last batch of `epoch` or an earlier one ends, with its epoch. That is the snapshot's end if no entry is so old. */
+/* Finds the last batch whose epoch is `epoch` or earlier, and returns that batch's end offset and epoch. If
+ * no batch after the snapshot is that old, returns the snapshot's end. */
 struct snapshot_id takeover_log_epoch_end(const struct takeover_log *l, int32_t epoch);
 
-/* Writes the epoch and l->permission to Kafka's quorum-state. */
+/* Writes the epoch and l->permission to Kafka's file quorum-state. */
 enum err takeover_log_store_epoch(struct takeover_log *l, int32_t epoch);
 /* Appends the leader's batches, which must continue the log. */
 enum err takeover_log_append(struct takeover_log *l, struct slice batches);
-/* Appends the barrier of the stored epoch, and aborts an open transaction, because no snapshot may end inside of one. */
+/* Appends the first batch of the stored epoch (the barrier), as a new leader does. Also aborts an open
+ * metadata transaction, because no snapshot may end inside a transaction. */
 enum err takeover_log_begin_epoch(struct takeover_log *l);
 enum err takeover_log_truncate(struct takeover_log *l, int64_t offset);
-/* Replaces the log with a snapshot that has been fetched and checked. */
+/* Replaces the log with the snapshot `id`, which has been fetched from another node and checked. */
 enum err takeover_log_install(struct takeover_log *l, struct snapshot_id id);
-/* Replaces the log, all of which has committed, with the first snapshot that has Raft indexes. If there is no space for the
- * snapshot, it returns E_FULL without keeping that error. */
+/* Replaces the log, all of which has committed, with a snapshot. This is the first snapshot that has weir's
+ * Raft indexes. If the disk has no space for the snapshot, returns E_FULL without keeping that error in
+ * files.err. */
 enum err takeover_log_write_snapshot(struct takeover_log *l);
-/* Makes the directory weir's. It must hold a snapshot with Raft indexes, and nothing after it. */
+/* Completes the takeover, so that the directory belongs to weir instead of Kafka. The directory must hold a
+ * snapshot with Raft indexes, and no batch after that snapshot. */
 enum err takeover_log_finish(struct takeover_log *l);

@@ -1,10 +1,17 @@
-/* Runs the rounds of the balancer while this node is the active controller. README.md has the picture.
+/* The balancer moves replicas and leaders so that the brokers have an even load, as Cruise Control does for
+ * Kafka. It works in *rounds*: each round asks the brokers for their state, makes a plan, and begins a few
+ * reassignments. This module runs the rounds while this node is the active controller. README.md has the
+ * picture.
  *
- * Loop:   the control loop. `submit` never runs inside these functions.
- * Memory: it holds a reference to the newest image. The settings are lent until the next ones.
- * Always: 1. One round runs at a time.
- *         2. A plan is dropped if a broker, a broker setting or the active controller has changed while it was made.
- *         3. With the mode off or a single broker, and no move of its own, it sets no timer and calls nobody. */
+ * Loop:   the control loop. The callback `submit` never runs inside these functions.
+ * Memory: the balancer holds a reference to the newest image. The settings must stay valid until the next
+ *         settings are passed in.
+ * Always:
+ * 1. One round runs at a time.
+ * 2. A plan is dropped if a broker, a broker setting or the active controller has changed while the plan was
+ *    being made.
+ * 3. If the balancer is off or the cluster has a single broker, and none of the balancer's own reassignments
+ *    is running, the balancer sets no timer and sends no request. */
 #pragma once
 #include "broker/control/balancer/state.h"
 #include "broker/node/node.h"
@@ -13,17 +20,21 @@
 struct balancer_options {
     struct node *node;
     struct loop *loop;
-    struct free_list *free_list; /* of the images */
+    struct free_list *free_list; /* where old metadata images wait to be freed */
     const struct broker_health *health;
     void (*submit)(void *arg, struct ctl_request *r);
     void *arg;
 };
 
 struct balancer *balancer_new(const struct balancer_options *options);
-/* Call it with each image that has been published to the loops. */
+/* Passes in the newest metadata and settings. Call it with each image that has been published to the
+ * loops. */
 void balancer_set_image(struct balancer *b, struct image *image, const struct config *config);
-int64_t balancer_hold_ms(const struct balancer *b); /* for struct ctl_rules; it needs an image */
+/* Returns the value for ctl_rules.hold_ms: how long the balancer leaves an operator's reassignment alone.
+ * Call it only after balancer_set_image(). */
+int64_t balancer_hold_ms(const struct balancer *b);
 void balancer_set_active(struct balancer *b, bool leads);
-/* Returns `call` when it uses no other loop any more. */
+/* Stops the balancer, and completes `call` (base/call.h) when the balancer no longer uses any other loop. */
 void balancer_stop(struct balancer *b, struct msg *call);
-void balancer_drop(struct balancer *b); /* after its decision has ended */
+/* Frees the balancer. Allowed only after the balancer's last request to the controller has ended. */
+void balancer_drop(struct balancer *b);

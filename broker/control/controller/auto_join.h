@@ -1,10 +1,14 @@
-/* controller.quorum.auto.join.enable: a controller that isn't a voter asks the active controller to make it
- * one (AddRaftVoter), and repeats that until it is a voter. If the voters still contain this node with
- * another metadata directory, which is lost, it first asks to remove that voter (RemoveRaftVoter).
+/* Implements controller.quorum.auto.join.enable (KIP-853). A controller that isn't a voter asks the active
+ * controller to make it a voter (AddRaftVoter), and repeats that request until it is one. The voters may
+ * still list this node with another metadata directory, which is lost. In that case, this node first asks to
+ * remove that old entry (RemoveRaftVoter).
  *
- * A controller that was removed from the voters stays out, because an operator may have done that. But this node may have done it
- * itself, in a run on another directory, as when its disk wasn't mounted. So it joins again if it hasn't voted since its start, and the
- * cluster still counts on it: controller.quorum.voters names it, or the voters have its node id.
+ * A controller that was removed from the voters doesn't join again, because an operator may have removed it.
+ * But the node may also have removed itself, in an earlier run on another directory, for example while its
+ * disk wasn't mounted. So a removed controller does join again if it hasn't been a voter since its start, and
+ * the cluster still counts on it. The cluster counts on it if controller.quorum.voters names it, or if the
+ * voters include its node id.
+ *
  * Loop:   the control loop.
  * Memory: one request at a time. */
 #pragma once
@@ -17,8 +21,10 @@ struct quorum_view;
 
 struct auto_join *auto_join_new(struct node *node, struct loop *control, struct controller_channel *channel,
                                 const struct uuid *directory_id);
-bool auto_join_wants_vote(const struct auto_join *j, const struct quorum_view *v); /* false: it stays out */
+/* Returns true if this controller should be a voter. Returns false if it was removed from the voters, and is
+ * to stay out. */
+bool auto_join_wants_vote(const struct auto_join *j, const struct quorum_view *v);
 bool is_voter_in_settings(const struct node *node);
-/* Sends no more requests. One in progress ends with controller_channel_stop(). */
+/* Sends no more requests. A request that is in progress ends with controller_channel_stop(). */
 void auto_join_stop(struct auto_join *j);
 void auto_join_drop(struct auto_join *j); /* NULL is allowed */

@@ -1,5 +1,6 @@
-/* What `weir format` has written for a new cluster. All of it is ignored as soon as the metadata log has records.
- * Loop: a DISK loop. */
+/* Reads what `weir format` has written for a new cluster: the first feature levels, SCRAM users and voters.
+ * All of that is ignored as soon as the metadata log has records.
+ * Loop: a DISK loop, because the call blocks. */
 #pragma once
 #include "metadata/controller.h"
 #include "quorum/formatted.h"
@@ -10,6 +11,7 @@ struct initial_state {
     struct formatted voters; /* the first voters, if no setting names them */
 };
 
-/* dir: metadata.log.dir. The users are allocated from the arena. After an error, `why` has the message for the operator. */
+/* Reads the initial state from `dir`, which is metadata.log.dir. The users are allocated from the arena.
+ * After an error, `why` has a message for the operator. */
 enum err initial_state_read(struct io *io, const char *dir, struct arena *a, struct initial_state *out,
                             char *why, size_t why_size);

@@ -1,8 +1,10 @@
-/* Keeps the logs that brokers report to the active controller (metadata/election/reported_logs.h), and elects the leaders of their partitions:
- * soon after a new report, and periodically while any partition waits.
+/* Elects leaders for partitions whose ISR is empty. The brokers of such a partition describe their logs in
+ * their heartbeats. This module keeps those reports on the active controller
+ * (metadata/election/reported_logs.h), and runs the election that compares the logs: soon after each new
+ * report, and periodically while any partition still waits for a leader.
  *
  * Loop:   the control loop.
- * Memory: the image is lent until the next one. */
+ * Memory: an image must stay valid until the next image is set. */
 #pragma once
 #include "broker/control/controller/controller_tasks.h"
 #include "proto/schema/BrokerHeartbeat.h"
@@ -11,9 +13,11 @@ struct log_elections;
 
 struct log_elections *log_elections_new(struct node *node, struct loop *control,
                                         const struct controller_tasks_ops *ops);
-void log_elections_drop(struct log_elections *e); /* only while it isn't active */
+/* Allowed only while this node isn't the active controller. */
+void log_elections_drop(struct log_elections *e);
 const struct reported_logs *log_elections_logs(const struct log_elections *e);
 
 void log_elections_set_image(struct log_elections *e, const struct image *image);
-void log_elections_set_active(struct log_elections *e, bool active); /* forgets all reports */
+/* Tells the module whether this node is the active controller. All reports of logs are forgotten. */
+void log_elections_set_active(struct log_elections *e, bool active);
 void log_elections_on_heartbeat(struct log_elections *e, const struct BrokerHeartbeatRequest *beat);

@@ -1,7 +1,8 @@
-/* Keeps this broker's health problems, for its heartbeats and for the monitor: directories that are full or hang; replicas that are
- * offline, damaged or unverified; and leaders that it can't fetch from.
- * Loop:   the control loop. The changes arrive in node.health_inbox (node/reports.h).
- * Memory: one entry for each problem that is present. */
+/* Keeps the list of this broker's current health problems, for the broker's heartbeats and for monitoring.
+ * The problems are: log directories that are full or hang; replicas that are offline, damaged or unverified;
+ * and leaders from which this broker can't fetch.
+ * Loop:   the control loop. Other loops report changes through node.health_inbox (node/reports.h).
+ * Memory: one entry for each current problem. */
 #pragma once
 #include "broker/node/reports.h"
 #include "proto/schema/BrokerHeartbeat.h"
@@ -12,24 +13,32 @@ struct health_reports;
 
 struct health_reports *health_reports_new(struct node *node, struct loop *control, void (*changed)(void *arg),
                                           void *arg);
-struct report_inbox health_reports_inbox(struct health_reports *a); /* for node.health_inbox */
+/* Returns the inbox through which other loops send their reports to this module. The caller stores it in
+ * node.health_inbox. */
+struct report_inbox health_reports_inbox(struct health_reports *a);
 bool health_reports_any(const struct health_reports *a);
-/* Every heartbeat needs this, because the controller forgets what the latest one doesn't name. Of more than DAMAGED_REPLICAS_MAX replicas,
- * the later ones are named when earlier ones are repaired. */
+/* Adds the broker's current health problems to a heartbeat. Call it for every heartbeat, because the
+ * controller forgets each problem that the latest heartbeat doesn't name. A heartbeat names at most
+ * DAMAGED_REPLICAS_MAX damaged replicas, and further ones are named when earlier ones have been repaired. */
 void health_reports_fill(const struct health_reports *a, struct arena *arena,
                          struct BrokerHeartbeatRequest *out);
-/* For report_await_health(). There is one heartbeat at a time. */
+/* Call these two when a heartbeat is sent, and when the controller has accepted it. Only one heartbeat may be
+ * in progress at a time. They complete the calls of report_await_health(), which wait until the controller
+ * knows all problems reported so far. */
 void health_reports_on_heartbeat_sent(struct health_reports *a);
 void health_reports_on_heartbeat_accepted(struct health_reports *a);
 void health_reports_stop(struct health_reports *a);
 
-/* A copy for the operator's tools, which may go to another loop. */
+/* A copy of this broker's health problems, for the operator's tools. The copy may be passed to another
+ * loop. */
 struct health_summary {
     const struct directory_health *dirs;
     int n_dirs;
     const struct slice *offline_replicas;
     int n_offline_replicas;
-    struct slice set_aside; /* set_aside_report.partitions of all directories */
+    /* The names of the partitions that have set aside committed records (log/set_aside.h), from all log
+     * directories. A slash follows each name. */
+    struct slice set_aside;
     struct ids unreachable_leaders;
 };
 struct health_summary health_reports_summary(const struct health_reports *a, struct arena *arena);

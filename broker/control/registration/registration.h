@@ -1,5 +1,7 @@
-/* Registers this node with the active controller: as a broker, as a controller, or as both. For a broker it
- * also sends the full heartbeats (broker_session.h); liveness/liveness_client.h sends the fast ones.
+/* Registers this node with the active controller: as a broker, as a controller, or as both. For a broker,
+ * this module also sends the *full* heartbeats, which carry the broker's state, at the times that
+ * broker_session.h decides. The *fast* heartbeats, which only say that the process runs, are sent by
+ * liveness/liveness_client.h.
  * Loop:   the control loop, for all functions and callbacks. No callback runs inside a call of control.h.
  * Order:  new → start → ready → [leave → left] → stop → drop. */
 #pragma once
@@ -12,12 +14,13 @@ struct ControllerRegistrationRequest;
 struct registration;
 
 struct registration_ops {
-    /* This broker has registered with a new epoch. */
+    /* Called when this broker has registered, and has got a new broker epoch. */
     void (*joined)(void *arg, int64_t broker_epoch);
-    /* Runs once: the broker is unfenced and every loop has the image that says so. Clients may connect. */
+    /* Called once, when the broker is unfenced and every loop has the metadata that says so. From then on,
+     * clients may connect. */
     void (*ready)(void *arg);
-    /* After registration_leave(): other brokers lead its partitions now, or the broker has given up waiting for that
-     * (broker_session.h says when). */
+    /* Called after registration_leave(), when other brokers lead this broker's partitions, or when this
+     * broker has stopped waiting for that (broker_session.h says when). */
     void (*left)(void *arg);
     void (*failed)(void *arg, enum err err, const char *what);
     void *arg;
@@ -25,20 +28,24 @@ struct registration_ops {
 
 struct registration *registration_new(struct node *node, struct loop *control,
                                       const struct registration_ops *ops);
-/* Call it when the listeners are open. The requests are lent until the end. NULL: this node doesn't have that
- * role. */
+/* Begins to register. Call it when the listeners are open. `broker` or `controller` is NULL if this node
+ * doesn't have that role. The requests aren't copied, and must stay valid until the registration is
+ * dropped. */
 void registration_start(struct registration *m, const struct BrokerRegistrationRequest *broker,
                         const struct ControllerRegistrationRequest *controller);
-/* call it when every loop has the image */
+/* Passes in a new metadata image. Call it when every loop has that image. */
 void registration_set_image(struct registration *m, const struct image *image);
 void registration_set_leader(struct registration *m, bool local);
-/* quorum_lost: too many voters are dead to elect a leader, so a shutdown doesn't wait for a hand-over. */
+/* Reports whether too many voters are dead to elect an active controller. While that is so, a shutdown
+ * doesn't wait for other brokers to take over this broker's partitions. */
 void registration_set_quorum_lost(struct registration *m, bool quorum_lost);
-/* node.health or node.log_reports has changed, so the next heartbeat is due. */
+/* Makes the next heartbeat due, because the broker's health problems (node.health) or its reports of logs
+ * (node.log_reports) have changed. */
 void registration_send_health(struct registration *m);
-/* True if this broker has registered, and named the epoch that the controller knew. */
+/* Returns true if this broker has registered, and the previous broker epoch that its registration named was
+ * the epoch that the controller knew. */
 bool registration_continues_last_epoch(const struct registration *m);
 void registration_leave(struct registration *m);
-/* Sends no more requests. One in progress ends with control_end_calls(). */
+/* Sends no more requests. A request that is in progress ends with control_end_calls(). */
 void registration_stop(struct registration *m);
 void registration_drop(struct registration *m);

@@ -1,4 +1,6 @@
-/* Carries Raft messages between the controllers of a cluster.
+/* Carries Raft messages between the controllers of a cluster. A *peer* is another controller. Each connection
+ * begins with a RaftHello request, the *hello*, in which a controller says who it is. The connections live on
+ * net[0], the event loop for traffic between the nodes' control planes.
  *
  *     control loop             net[0]                                        net[0]              control loop
  *     raft_transport_send ──► one connection per controller ───────────► api/nodes/raft_messages.c ──► ops.received
@@ -6,20 +8,22 @@
  *          └── the message no longer counts as waiting ◄───────── response ◄────────────────────────────┘
  *
  * Peers:   any controller of this cluster may connect. Its hello names the cluster, its node id and its
- *          metadata directory. This node dials the voters, the nodes in controller.quorum.voters, and every
- *          controller that has connected here. It knows RAFT_PEERS_MAX controllers at most until the process
- *          ends.
- * Address: controller.quorum.voters comes first, then the controller's own hello, its registration, and what
- *          other controllers say. While a voter can't be reached, the controllers in
- *          controller.quorum.bootstrap.servers and all connected ones are asked for its address.
- * Loop:    functions and callbacks run on the control loop. The connections live on net[0]; an incoming
- *          one moves there with its hello. So one loop sees both directions of each peer.
- * Memory:  raft_transport_send() copies the bytes. At most RAFT_TRANSPORT_BYTES and RAFT_TRANSPORT_MESSAGES
- *          wait for the responses of one peer. A peer responds once its control loop has taken the message.
+ *          metadata directory. This node connects to the voters, to the nodes in controller.quorum.voters,
+ *          and to every controller that has connected here. It remembers at most RAFT_PEERS_MAX controllers,
+ *          and forgets none until the process ends.
+ * Address: a peer's address comes from controller.quorum.voters first, then from the peer's own hello, from
+ *          its registration, and from what other controllers say. While a voter can't be reached, this node
+ *          asks for that voter's address: it asks all connected controllers, and those in
+ *          controller.quorum.bootstrap.servers.
+ * Loop:    functions and callbacks run on the control loop. An incoming connection moves to net[0] with its
+ *          hello, so one loop sees both directions of each peer.
+ * Memory:  raft_transport_send() copies the bytes. At most RAFT_TRANSPORT_MESSAGES messages, with
+ *          RAFT_TRANSPORT_BYTES bytes, wait for the responses of one peer. A peer responds once its control
+ *          loop has taken the message.
  * Order:   messages to one peer arrive in order or not at all. Nothing is sent twice; the quorum repeats what
- *          it needs. ops.hello comes before any message of that peer.
- * Failure: a peer is reported dead when its connections have ended and its port refuses. A peer that is
- *          silent, unreachable or accepts connections is not. */
+ *          it needs. ops.hello is called before any message of that peer is delivered.
+ * Failure: a peer is reported as dead when its connections have ended and its port refuses new ones. A peer
+ *          that is silent, is unreachable, or accepts connections is not reported as dead. */
 #pragma once
 #include "broker/node/node.h"
 #include "broker/peer/channel.h"
@@ -32,41 +36,46 @@ struct raft_transport;
 struct request;
 
 struct raft_transport_settings {
-    struct uuid directory_id;          /* of this node's metadata directory */
-    const struct config_voter *voters; /* from controller.quorum.voters; lent */
+    struct uuid directory_id;          /* the id of this node's metadata directory */
+    const struct config_voter *voters; /* from controller.quorum.voters; the array isn't copied */
     int n_voters;
 };
 
 struct raft_transport_ops {
-    /* Reports the metadata directory that a peer uses. Pass it to quorum_note_directory(). */
+    /* Reports which metadata directory another controller uses. Pass the arguments on to
+     * quorum_note_directory(). */
     void (*hello)(void *arg, int32_t node, const struct uuid *directory_id);
-    /* A message from that node, lent for the call. Return false if it is malformed; its connection is closed
-     * then. */
+    /* Delivers a Raft message from `node`. `bytes` is valid only during the call. Return false if the message
+     * is malformed; the connection on which it came is then closed. */
     bool (*received)(void *arg, int32_t node, struct slice bytes);
     void (*dead)(void *arg, int32_t node);
-    void (*alive)(void *arg, int32_t node); /* it has accepted this node's hello */
-    /* A hello has failed: see quorum_node_unreachable(). May be NULL. */
+    void (*alive)(void *arg, int32_t node); /* called when `node` has accepted this node's RaftHello */
+    /* Called when a RaftHello request to `node` has failed. Pass the arguments on to
+     * quorum_node_unreachable(). May be NULL. */
     void (*unreachable)(void *arg, int32_t node, enum err why);
     void *arg;
 };
 
-/* Starts to connect to the voters. net[0] must be running. */
+/* Starts the transport, which begins to connect to the voters. The loop net[0], on which the connections
+ * live, must be running. */
 struct raft_transport *raft_transport_start(struct node *node, struct loop *control,
                                             const struct raft_transport_settings *settings,
                                             const struct raft_transport_ops *ops);
-/* The voters of the newest configuration. They are dialled from now on. */
+/* Sets the node ids of the quorum's newest list of voters. From now on, the transport connects to these
+ * nodes. */
 void raft_transport_set_voters(struct raft_transport *l, const int32_t *nodes, int n);
-/* Notes the address of a controller that an administrator has named. */
+/* Stores an address that an administrator has given for the controller `node`. */
 void raft_transport_set_address(struct raft_transport *l, int32_t node, struct slice host, uint16_t port);
-/* Checks a future voter before the quorum changes. Call it on the control loop. The check is lent, with
- * `host`, until `done`, which never runs inside the call.
+/* A request for voter_check_start(), which checks a node before the quorum adds that node as a voter. Start
+ * the check on the control loop. The struct and `host` must stay valid until `done`, which never runs inside
+ * voter_check_start(). `done` gets:
  *
- *     E_OK                  that node listens there with that directory, in this cluster, and supports kraft_version
- *     E_REQUEST_TIMED_OUT   no response within timeout_ms: refused, silent, or no such host
- *     E_INVALID_REQUEST     another node, directory or cluster; not a controller; another kraft.version; bad address
- *     E_NOT_CONTROLLER      the transport stops
+ *     E_OK                  the node listens at that address with that directory, in this cluster, and supports kraft_version
+ *     E_REQUEST_TIMED_OUT   no response within timeout_ms: the port refuses, is silent, or there is no such host
+ *     E_INVALID_REQUEST     another node, directory or cluster; not a controller; another kraft.version; a bad address
+ *     E_NOT_CONTROLLER      the transport is stopping
  *
- * `why` explains an error in words. */
+ * After an error, `why` explains the error in words. */
 struct voter_check {
     int32_t node;
     struct uuid directory_id;
@@ -86,18 +95,22 @@ struct voter_check {
     enum err err;
 };
 void voter_check_start(struct raft_transport *l, struct voter_check *v);
-/* On net[0]: the address of a controller, lent for this callback. False: unknown. */
+/* Looks up the address of the controller `node`. Returns false if the address isn't known. Call it only on
+ * the loop net[0]. *host is valid only until the current callback of that loop returns. */
 bool raft_transport_find_address(const struct raft_transport *l, int32_t node, struct slice *host,
                                  uint16_t *port);
-/* On net[0]: the known addresses of the other controllers, lent for this callback. Returns their number. */
+/* The address of another controller. raft_transport_addresses() lists all known addresses, and returns their
+ * number. Call it only on the loop net[0]. The hosts are valid only until the current callback of that loop
+ * returns. */
 struct controller_address {
     int32_t node;
     struct slice host;
     uint16_t port;
 };
 int raft_transport_addresses(const struct raft_transport *l, struct controller_address out[RAFT_PEERS_MAX]);
-/* False: the message was dropped, because there is no connection or too much is waiting. */
+/* Sends a Raft message to `node`. Returns false if the message was dropped, because there is no connection,
+ * or too many messages already wait for that node. */
 bool raft_transport_send(struct raft_transport *l, int32_t node, struct slice bytes);
-/* Call it when no request of a peer is in progress here. Closes the connections and makes no more callbacks.
- * Returns `call` when the transport has been freed. */
+/* Closes the connections, and makes no more callbacks. Completes `call` (base/call.h) when the transport has
+ * been freed. Call it only when no request from another controller is in progress on this node. */
 void raft_transport_stop(struct raft_transport *l, struct msg *call);

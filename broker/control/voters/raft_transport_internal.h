@@ -1,5 +1,7 @@
-/* Shared by raft_transport.c (connections and sending), raft_peers.c (who the peers are and where),
- * raft_handshake.c (checks of future voters) and api/nodes/raft_messages.c (serving). Nobody else includes it. */
+/* The private state of the transport that carries Raft messages between controllers (raft_transport.h). Only
+ * four files include this header: raft_transport.c (connections and sending), raft_peers.c (the other
+ * controllers and their addresses), raft_handshake.c (checks of future voters) and api/nodes/raft_messages.c
+ * (the handler of incoming requests). */
 #pragma once
 #include "base/check.h"
 #include "base/trace.h"
@@ -8,54 +10,61 @@
 #include "proto/schema/RaftHello.h"
 #include "proto/uuid.h"
 
-/* Sources of a controller's address, the most trusted one first. */
+/* From where this node can learn another controller's address, the most trusted source first. */
 enum address_source {
     ADDRESS_FROM_SETTINGS, /* controller.quorum.voters */
-    ADDRESS_FROM_ITSELF,   /* the controller's own hello or registration */
+    ADDRESS_FROM_ITSELF,   /* the controller's own RaftHello request or registration */
     ADDRESS_FROM_OTHERS,   /* another controller, or an administrator's request */
     ADDRESS_SOURCES
 };
 
 struct peer_address {
-    struct slice host; /* empty: unknown */
+    struct slice host; /* empty if the address isn't known */
     uint16_t port;
 };
 
-enum { RAFT_PROBE_MS = 3000 }; /* between two probes of a connected peer; others are probed less often */
+/* The time between two probes, which are repeated RaftHello requests, to a connected controller. Controllers
+ * that aren't connected are probed less often. */
+enum { RAFT_PROBE_MS = 3000 };
 enum transport_peer_state { TRANSPORT_PEER_IDLE, TRANSPORT_PEER_HELLO, TRANSPORT_PEER_CONNECTED };
 
 /* What this node knows about another controller. */
 struct transport_peer {
     struct raft_transport *transport;
     int32_t node;
-    /* ---- net[0] ---- */
+    /* ---- used only on the loop net[0] ---- */
     enum transport_peer_state state;
-    struct node_call call; /* the hello */
+    struct node_call call; /* the call that sends the RaftHello request */
     struct RaftHelloRequest hello;
     struct arena arena;
-    bool calling;           /* the hello is in progress */
-    struct backoff backoff; /* its timer also starts the probes */
+    bool calling;           /* a RaftHello request to this peer is in progress */
+    struct backoff backoff; /* delays the next attempt to connect; its timer also starts the probes */
     int64_t up_at;
-    bool ended_soon; /* the last connection ended soon after the hello */
+    bool ended_soon; /* the last connection to this peer ended soon after its RaftHello */
     struct peer_address addresses[ADDRESS_SOURCES];
-    int tries; /* failed attempts since it was connected or heard; each attempt tries another address */
-    bool from_others;        /* the last dial went to an address that other controllers gave */
-    bool wanted;             /* it is a voter, or the settings name it */
-    bool refused;            /* its port refused the last dial */
-    bool dead;               /* reported dead */
-    struct list inbound;     /* connections on which it said hello here: struct inbound_connection */
-    int n_inbound;           /* how many of them belong to the peer's newest process */
-    struct uuid incarnation; /* identifies that process */
+    /* The failed attempts to connect since this peer was last connected or heard from. Each attempt tries
+     * another of the addresses. */
+    int tries;
+    bool from_others; /* the last attempt to connect used an address that other controllers gave */
+    bool wanted;      /* the peer is a voter, or the settings name it */
+    bool refused;     /* the peer's port refused the last attempt to connect */
+    bool dead;        /* the peer was reported as dead */
+    /* The incoming connections on which the peer has sent a RaftHello to this node: a list of struct
+     * inbound_connection. */
+    struct list inbound;
+    int n_inbound;           /* how many connections in `inbound` belong to the peer's newest process */
+    struct uuid incarnation; /* identifies the peer's newest process */
     bool known;              /* directory_id is known */
     struct uuid directory_id;
-    /* ---- control loop ---- */
-    bool listed; /* in raft_transport.known_peers */
+    /* ---- used only on the control loop ---- */
+    bool listed; /* the peer is in raft_transport.known_peers */
     bool up;
-    int n_waiting; /* messages in flight */
+    int n_waiting; /* the messages that were sent to the peer, and have no response yet */
     size_t bytes_waiting;
 };
 
-/* Asks a node for the addresses of the other controllers. */
+/* The state of the search for voters whose addresses aren't known. The search asks one node at a time for the
+ * addresses of the other controllers. */
 struct controller_search {
     bool calling; /* the call is in progress */
     struct node_call call;
@@ -67,53 +76,62 @@ struct controller_search {
 
 struct raft_transport {
     struct node *node;
-    struct net_loop *first; /* net[0]; the array of all loops belongs to the control loop and may move */
+    /* The loop net[0]. It is remembered here because the array of all loops belongs to the control loop, and
+     * may move. */
+    struct net_loop *first;
     struct loop *control, *net;
     struct raft_transport_ops ops;
     struct uuid directory_id;
     struct uuid incarnation;           /* identifies this process */
-    const struct config_listener *own; /* the listener where peers reach this node */
-    /* ---- control loop ---- */
-    struct transport_peer *known_peers[RAFT_PEERS_MAX]; /* peers that have said hello */
+    const struct config_listener *own; /* the listener at which other controllers reach this node */
+    /* ---- used only on the control loop ---- */
+    struct transport_peer *known_peers[RAFT_PEERS_MAX]; /* the controllers that have sent a RaftHello */
     int n_known_peers;
     bool stopping;
-    /* ---- net[0] ---- */
-    /* the other controllers; none is removed before the transport stops */
+    /* ---- used only on the loop net[0] ---- */
+    /* The other controllers. None is removed before the transport stops. */
     struct transport_peer *peers[RAFT_PEERS_MAX];
     int n;
     struct controller_search search;
-    struct channel *messages; /* a connection to each peer, for its hello and the quorum's messages */
-    struct channel *queries;  /* for the search, and for checks of future voters */
+    struct channel *messages; /* one connection to each peer, for the RaftHello and the Raft messages */
+    struct channel *queries;  /* connections for the search for addresses, and for checks of future voters */
     bool ending;
     struct msg begin, stop;
     struct msg *stopped;
 };
 
-/* ---- raft_peers.c: net[0] ---- */
+/* ---- raft_peers.c, on the loop net[0] ---- */
 struct transport_peer *transport_peer_find(const struct raft_transport *l, int32_t node);
-/* NULL: the table is full */
+/* Adds a controller to the table of peers. Returns NULL if the table is full. */
 struct transport_peer *transport_peer_add(struct raft_transport *l, int32_t node);
-/* Notes an address and its source. Ignores one that can't be dialled. True: the address is new. */
+/* Stores an address of the peer, with the address's source. Ignores an address to which no connection is
+ * possible. Returns true if the address is new. */
 bool peer_address_set(struct transport_peer *p, enum address_source source, struct slice host, uint16_t port);
-/* The address to dial next, lent for this callback. from_others: other controllers gave it. False: unknown. */
+/* Puts the peer's address that is to be tried next into *out, or returns false if no address is known.
+ * *from_others is set if other controllers gave that address. The host is valid only until the loop's current
+ * callback returns. */
 bool peer_address_find(const struct transport_peer *p, struct peer_address *out, bool *from_others);
-const char *peer_address_text(const struct peer_address *at, struct arena *a); /* host:port */
-/* Learns from the response to a hello: who responded, and where other controllers are. `host` is the dialled
- * host. */
+const char *peer_address_text(const struct peer_address *at, struct arena *a); /* returns "host:port" */
+/* Learns from a RaftHello response which controller has responded, and where the other controllers are.
+ * `host` is the host to which the request was sent. */
 void known_controllers_learn(struct raft_transport *l, const struct RaftHelloResponse *out,
                              struct slice host);
 void known_controllers_fill(const struct raft_transport *l, struct arena *a, struct RaftHelloResponse *out);
 void raft_hello_fill(const struct raft_transport *l, int32_t node, struct RaftHelloRequest *out);
-/* Searches for the addresses of voters that aren't connected. Call it after each change of the connections. */
+/* Schedules a search for the addresses of voters that aren't connected. Call it after each change of the
+ * connections. */
 void controller_search_schedule(struct raft_transport *l);
 void controller_search_init(struct raft_transport *l);
 void transport_peers_drop(struct raft_transport *l);
 
-/* ---- raft_transport.c: net[0] ---- */
-void transport_peer_connect(struct transport_peer *p); /* if it is idle and should be connected */
-/* A hello named another directory for this peer: find out whether the known one is still in use. */
+/* ---- raft_transport.c, on the loop net[0] ---- */
+/* Connects to the peer, if the peer has no connection yet and should have one. */
+void transport_peer_connect(struct transport_peer *p);
+/* Call this when an incoming RaftHello has named another directory for this peer than the known one. Sends
+ * the peer a RaftHello, to find out whether the known directory is still in use. */
 void transport_peer_verify(struct transport_peer *p);
-/* The peer has said hello here, or such a connection has ended. */
+/* Call the first function when the peer has sent a RaftHello on an incoming connection, and the second when
+ * such a connection has ended. */
 void transport_peer_hello_received(struct transport_peer *p, const struct uuid *directory_id);
 void transport_peer_disconnected(struct transport_peer *p);
 void transport_peer_retry(struct timer *timer); /* the callback of the peer's back-off timer */

@@ -5,10 +5,10 @@
 #include "proto/schema/Metadata.h"
 #include "tools/cli/tool.h"
 
-/* Asks each of these nodes for its APIs, and prints them. */
+/* Asks each of these nodes which API versions it supports, and prints them. */
 void nodes_print_api_versions(struct tool *t, const struct MetadataResponse_MetadataResponseBroker *nodes,
                               int n);
-/* Returns NULL if it has reported an error. */
+/* Sends DescribeCluster, and returns the response. Returns NULL after printing an error. */
 const struct DescribeClusterResponse *cluster_describe(struct tool *t);
-/* Returns false if it has reported an error. */
+/* Unregisters the controller with this id. Returns false after printing an error. */
 bool controller_unregister(struct tool *t, int id);

@@ -4,23 +4,27 @@
 #include "proto/schema/ListConfigResources.h"
 #include "tools/cli/tool.h"
 
-/* Reads --add-config, --add-config-file and --delete-config. After an error, t->ended is true. */
+/* Parses --add-config and --add-config-file into `add`, and --delete-config into `remove`. After an error,
+ * t->ended is true. */
 void configs_parse_changes(struct tool *t, struct properties *add, struct properties *remove);
-/* Reports that the cluster has accepted the changes. `plural` and `singular` name the entity's type; name "" is its defaults. */
+/* Prints that the cluster has accepted the changes of settings. `plural` and `singular` name the entity's
+ * type, such as "topics" and "topic". An empty `name` stands for the defaults of that type. */
 void configs_print_altered(struct tool *t, const char *plural, const char *singular, const char *name,
                            int changes);
-/* Returns the resources of a type. NULL: it has reported an error. */
+/* Lists the cluster's config resources of one type. Returns NULL after printing an error. */
 const struct ListConfigResourcesResponse *configs_list_resources(struct tool *t, int8_t type,
                                                                  const char *plural);
-/* Requests the settings of one resource. After session_wait(), configs_described() returns them, sorted by name, or NULL if it has
- * reported an error. */
+/* Queues a DescribeConfigs request for one resource. After session_wait(), configs_described() returns the
+ * resource's settings, sorted by name, or NULL after printing an error. */
 struct client_call *configs_queue_describe(struct tool *t, struct client_route route, int8_t type,
                                            struct slice name);
 const struct DescribeConfigsResponse_DescribeConfigsResult *configs_described(struct tool *t,
                                                                               const struct client_call *call,
                                                                               struct slice name);
-/* Sets and removes settings of one resource, unless --dry-run is given. Returns false if it has reported an error. */
+/* Sets and removes settings of one resource, unless --dry-run is given. Returns false after printing an
+ * error. */
 bool configs_send_changes(struct tool *t, struct client_route route, int8_t type, const char *name,
                           const struct properties *add, const struct properties *remove);
-/* Runs the command and returns true if --entity-type is users, clients or ips. */
+/* If --entity-type is users, clients or ips, runs the whole command and returns true. Otherwise returns
+ * false. */
 bool configs_handle_client_entities(struct tool *t);

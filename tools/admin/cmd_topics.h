@@ -9,7 +9,8 @@ struct topics {
     struct slice *names; /* sorted */
     int n;
 };
-/* Begins the session and finds the topics. Returns false if it has reported an error. */
+/* Connects to the cluster, and finds the topics that the flags select. Returns false after printing an
+ * error. */
 bool topics_find(struct tool *t, struct topics *out);
 
 void topics_describe(struct tool *t);

@@ -1,6 +1,10 @@
-/* `weir log-dirs --strays`: lists the stray directories of brokers, and with --remove removes those that it has listed. */
+/* `weir log-dirs --strays` lists the stray directories on brokers: those of partitions that the metadata no
+ * longer assigns to that broker. With --remove, the command also removes the directories that it has
+ * listed. */
 #pragma once
 #include "tools/cli/tool.h"
 
-/* `topics` selects the strays; none: all. A broker that can't be asked fails the command, but only after the others were dealt with. */
+/* Lists or removes the stray directories of these brokers. Only the directories of `topics` count, or all if
+ * that list is empty. If a broker can't be asked, the command fails, but only after it has handled the other
+ * brokers. */
 void stray_dirs_run(struct tool *t, const int32_t *brokers, int n_brokers, const struct properties *topics);

@@ -1,10 +1,14 @@
-/* Finds out whether producers have used the offsets of forgotten tiered records again. That happens if the logs have gone back in time
- * with the metadata. Leader epochs may repeat then, so it compares the last batch that the log and the bucket both have.
+/* After the metadata has gone back in time, the bucket may hold tiered records that the metadata has
+ * forgotten. This module checks whether producers have since written other records at the same offsets, which
+ * happens if the logs went back in time too. Leader epochs may repeat in that case, so the check compares the
+ * last batch that both the log and the bucket have.
  *
  * Loop: the main thread, in a session with the brokers. */
 #pragma once
 #include "bucket/sweep/forgotten.h"
 #include "tools/backup/source.h"
 
-/* Returns NULL if these records would replace no others, and else a clause that says why they may. The image has their topic. */
+/* Returns NULL if taking the forgotten tiered records `f` back would replace no other records. Otherwise
+ * returns a phrase for a message, which says why other records may be replaced. `image` must contain the
+ * records' topic. */
 const char *overlap_find(struct backup_source *s, const struct image *image, const struct forgotten_tier *f);

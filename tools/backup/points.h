@@ -1,11 +1,15 @@
-/* Chooses among the restore points of a cluster's folder. Each choice takes a few requests, however many points there are.
+/* Lists the restore points in a cluster's folder of the bucket, and chooses one of them. Each choice takes
+ * only a few requests, however many points there are. A *partial* point lacks the newest records of some
+ * partitions; any other point is *complete*.
  *
- * Loop:   the main thread. Memory: from the tool's arena.
- * Errors: a function that returns false has reported one. */
+ * Loop:   the main thread.
+ * Memory: from the tool's arena.
+ * Errors: a function that returns false has printed an error. */
 #pragma once
 #include "tools/backup/source.h"
 
-/* The points of one history of the metadata, the oldest first. */
+/* A lineage is the series of restore points that one history of the cluster's metadata has written. A cluster
+ * that begins again on empty disks starts a new lineage. The oldest point comes first. */
 struct lineage {
     uint32_t number;
     struct point_ids points; /* never empty */
@@ -17,19 +21,22 @@ struct folder_points {
 };
 bool backup_list_points(struct backup_source *s, struct folder_points *out);
 
-/* The point that --point names. A time means the last complete point before it. Without the flag it is the newest complete point of the
- * newest lineage. Where there are only partial points, it is the newest of them. */
+/* Finds the restore point that --point names. A time means the last complete point before that time. Without
+ * the flag, the result is the newest complete point of the newest lineage. If there are only partial points,
+ * the newest of those is taken. */
 bool backup_find_point(struct backup_source *s, const struct folder_points *points, struct object_id *out);
-/* The same for a restore of the cluster, or of `topic` unless that is NULL. Without --point it refuses what only the operator can decide,
- * and names the choices: between lineages, between topics with the same name, and whether a partial point will do. */
+/* Like backup_find_point(), for a restore of `topic`, or of the whole cluster if `topic` is NULL. Without
+ * --point, the function fails and lists the choices wherever only the operator can decide: between lineages,
+ * between topics with the same name, or whether a partial point will do. */
 bool backup_find_point_to_restore(struct backup_source *s, const struct folder_points *points,
                                   const char *topic, struct object_id *out);
 
-/* True if the newer point has the topic, and not just another one with its name. It reports no error. */
+/* Returns true if the restore point `newer` has the same topic as the point `older`, and not just another
+ * topic of that name. Prints no error. */
 bool backup_topic_lives_on(struct backup_source *s, const char *topic, const struct object_id *older,
                            const struct object_id *newer);
 
-/* The bytes of all records, tiered or not. */
+/* Returns the size of all records of a restore point, whether they are tiered or not. */
 static inline int64_t backup_summary_bytes(const struct point_summary *summary)
 {
     return summary->bytes < INT64_MAX - summary->tiered_bytes ? summary->bytes + summary->tiered_bytes

@@ -1,7 +1,8 @@
-/* Finds a bucket and a cluster's folder in it, by the flags that all commands for a bucket share. No node has to run.
+/* Finds the bucket with the backups, and a cluster's folder in that bucket, from the flags that all bucket
+ * commands share. No node has to be running.
  *
  * Loop:   the main thread.
- * Errors: a function that returns false has reported one. */
+ * Errors: a function that returns false has printed an error. */
 #pragma once
 #include "bucket/format/point.h"
 #include "tools/cli/tool.h"
@@ -19,33 +20,38 @@
      "a restore point, or the last complete one before a time such as 2027-01-01T10:15Z or 15m (ago); by default the newest complete one"}
 /* clang-format on */
 
-/* Lines such as "bucket.region=eu-west-1". A later one overrides an earlier one. */
+/* Settings as lines such as "bucket.region=eu-west-1". A later line overrides an earlier line. */
 struct backup_settings {
     VECTOR(const char *);
 };
-/* Adds the settings for a bucket from a file, unless `path` is NULL, and then the values of a flag such as --set. */
+/* Adds to `to` the bucket's settings from the file `path`, unless `path` is NULL. Then adds the values of
+ * `flag`, such as --set. */
 bool backup_add_settings(struct tool *t, const char *path, const char *flag, struct backup_settings *to);
-bool backup_add_source_settings(struct tool *t, struct backup_settings *to); /* those of FLAGS_BUCKET */
+/* Adds the settings that the flags of FLAGS_BUCKET give. */
+bool backup_add_source_settings(struct tool *t, struct backup_settings *to);
 struct config *backup_load_settings(struct tool *t, const struct backup_settings *settings);
-/* As bucket_open(), but requests wait for minutes while the server is overloaded or restarts, and the command says so. */
+/* Like bucket_open(), but requests keep waiting for minutes while the S3 server is overloaded or restarts,
+ * and the command tells the user so. */
 struct bucket *backup_open_folder(struct tool *t, const struct config *settings, const char *folder,
                                   char why[BUCKET_WHY_MAX]);
 
 struct backup_source {
     struct tool *t;
-    struct config *settings; /* only bucket.* and backup.* are the operator's */
+    struct config *settings; /* only bucket.* and backup.* have values from the operator */
     const char *cluster_id;
-    struct bucket_call call; /* for that cluster's folder */
+    struct bucket_call call; /* for requests to that cluster's folder */
 };
-/* Without --cluster-id it takes the only folder. If `unlikely` names a cluster, that one and those without a point are passed over. After a
- * failure there is nothing to close. */
+/* Opens a cluster's folder in the bucket: that of --cluster-id, or else the only folder. If `unlikely` is a
+ * cluster id, the search skips that cluster, and all clusters without a restore point. After a failure, there
+ * is nothing to close. */
 bool backup_source_open_except(struct tool *t, const char *unlikely, struct backup_source *out);
 static inline bool backup_source_open(struct tool *t, struct backup_source *out)
 {
     return backup_source_open_except(t, NULL, out);
 }
 void backup_source_close(struct backup_source *s);
-/* The result of a function that got s->call. */
+/* Checks `err`, the result of a bucket function that was given s->call. If it is an error, prints the reason
+ * and returns false. */
 bool backup_source_check(struct backup_source *s, enum err err);
 
-const char *backup_time_text(struct arena *a, int64_t ms); /* as --point takes it */
+const char *backup_time_text(struct arena *a, int64_t ms); /* Formats a time so that --point accepts it. */

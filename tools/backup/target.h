@@ -1,10 +1,12 @@
-/* The folder of the cluster that is restored into. It gets the copies of tiered records, and may be on another server than the point.
+/* During a restore, tiered records are copied into the new cluster's own folder in a bucket. This module
+ * finds that *target* folder, which may be on another S3 server than the restore point (the *source*).
  *
- * A broker's settings say where the folder is. The key and the other settings are those of the source, and the flags below override
- * everything. Another server never gets the source's key unasked, unless the cluster itself uses that key there.
+ * The settings of one of the new cluster's brokers say where the folder is. The access key and the other
+ * settings are those of the source. The flags below override everything. The source's access key is sent to
+ * another server only if the user asks for that, or if the new cluster itself uses that key there.
  *
- * Loop:   the main thread, with a session.
- * Errors: a function that returns false has reported one. */
+ * Loop:   the main thread, in a session with the cluster.
+ * Errors: a function that returns false has printed an error. */
 #pragma once
 #include "tools/backup/source.h"
 
@@ -17,14 +19,17 @@
 struct backup_target {
     struct tool *t;
     const char *cluster_id;
-    int32_t broker;          /* that has told its settings */
-    struct config *settings; /* for backup_open_folder(); NULL: the folder wasn't looked for */
+    int32_t broker;          /* the broker whose settings have named the folder */
+    struct config *settings; /* for backup_open_folder(); NULL if the folder wasn't looked for */
 };
 
-/* Finds the folder, and tries the key with a list. It writes nothing. Drop the target also after an error. */
+/* Finds the new cluster's folder in the bucket, and tests the access key with a list request. Writes nothing.
+ * Call backup_target_drop() even after an error. */
 bool backup_target_find(const struct backup_source *source, const char *cluster_id,
                         struct backup_target *out);
-/* Writes a small object, and asks the broker to read it. The same URL can lead to other storage on another machine. */
-/* A full bucket is no error, but sets *is_full. Then nothing is proven, and nothing may be written to the folder. */
+/* Checks that the broker sees the same folder as this command, by writing a small object and asking the
+ * broker to read it. The same URL can lead to different storage on another machine.
+ * A full bucket is no error, but sets *is_full. The check has then proven nothing, and nothing may be written
+ * to the folder. */
 bool backup_target_probe(const struct backup_target *target, bool *is_full);
 void backup_target_drop(struct backup_target *target);

@@ -1,20 +1,22 @@
-/* Tells what a restore point has lost.
+/* Finds out which records of a restore point can no longer be restored, because objects in the bucket are
+ * missing or damaged.
  *
- * Loop:   it waits (bucket/store/bucket.h). The callbacks run on the caller's thread.
- * Memory: that of a restore's downloads (bucket/restore/run_reader.h), and the lists of a few partitions' runs. */
+ * Loop:   these functions block (bucket/store/bucket.h). The callbacks run on the caller's thread.
+ * Memory: as much as a restore's downloads need (bucket/restore/run_reader.h), plus the lists of where a few
+ *         partitions' records are stored. */
 #pragma once
 #include "bucket/format/point.h"
 
-/* Each has another remedy. */
+/* The ways in which records of a restore point can be lost. Each has a different remedy. */
 enum loss_kind {
-    LOSS_MISSING,        /* the cluster's own audit finds it (bucket/audit) */
-    LOSS_DAMAGED,        /* inside an object of the backup */
-    LOSS_DAMAGED_TIERED, /* inside a pack with tiered records */
+    LOSS_MISSING,        /* an object is missing; the cluster's own audit finds that too (bucket/audit) */
+    LOSS_DAMAGED,        /* bytes inside an object of the backup are damaged */
+    LOSS_DAMAGED_TIERED, /* bytes inside an object with tiered records are damaged */
     LOSS_KINDS
 };
 
 struct loss {
-    const struct point_partition *partition; /* NULL: it is the metadata */
+    const struct point_partition *partition; /* NULL if the loss is in the metadata */
     int64_t first, end;                      /* the offsets that can't be restored */
     enum loss_kind kind;
     const char *why;
@@ -24,9 +26,12 @@ struct verification {
     struct bucket_call *call;
     void (*on_loss)(struct verification *v, struct loss loss);
     void (*on_progress)(struct verification *v);
-    int64_t bytes; /* of the intact batches so far */
+    int64_t bytes; /* the size of the intact batches that have been read so far */
 };
-/* Both leave out the snapshot. An error means that the bucket can't be asked. */
-enum err verify_records(struct verification *v, const struct restore_point *point); /* reads every byte */
-/* Downloads no records. A partition's loss spans from its first to its last lost offset. */
+/* Neither of these two functions checks the restore point's metadata snapshot. Losses go to v->on_loss; a
+ * returned error means that the bucket can't be asked. */
+/* Downloads and checks every byte. */
+enum err verify_records(struct verification *v, const struct restore_point *point);
+/* Checks only that the point's objects exist, and downloads no records. The loss that is reported for a
+ * partition spans from its first to its last lost offset. */
 enum err verify_objects_exist(struct verification *v, const struct restore_point *point);

@@ -7,8 +7,8 @@
 
 struct command {
     const char *name;   /* weir NAME */
-    const char *second; /* the subcommand: weir NAME SECOND; NULL: none */
-    const char *script; /* the equivalent script of Kafka; NULL: none */
+    const char *second; /* the subcommand, as in weir NAME SECOND; NULL if there is none */
+    const char *script; /* Kafka's equivalent script; NULL if there is none */
     int words;          /* the maximum number of arguments that aren't flags */
     const struct flag *flags;
     void (*run)(struct tool *t);
@@ -24,7 +24,8 @@ struct command {
 #undef COMMAND
 #undef HEADING
 
-/* Finds the command, parses its flags and runs it. If t->running is true after that, the caller has to run the loops until they end. */
+/* Finds the command, parses its flags and runs it. If t->running is true afterwards, the command has started
+ * event loops, and the caller has to run those loops until they end. */
 void command_run(struct tool *t, int argc, char **argv);
 /* Call this after the command has ended: sets t->exit to the code that scripts and monitoring systems expect. */
 void command_set_exit_code(struct tool *t);

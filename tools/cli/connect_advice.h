@@ -1,7 +1,9 @@
-/* The sentence for each way in which a connection fails, with the next step. weir and weir-console both use it. */
+/* Turns a failed connection into a message for the user that says what went wrong and what to do next. weir
+ * and weir-console both use it. */
 #pragma once
 #include "base/mem.h"
 #include "net/client/connect_error.h"
 
-/* to_controller: the command was given --bootstrap-controller. */
+/* Returns the message for a failed connection. `to_controller` says that the command was given
+ * --bootstrap-controller. */
 const char *connect_advice(struct arena *a, const struct connect_error *e, bool to_controller);

@@ -15,19 +15,21 @@ enum flag_kind {
     FLAG_TEXT,
     FLAG_NUMBER,
     FLAG_LIST,  /* may be repeated, or take several values: --producer-props a=b c=d */
-    FLAG_MAYBE, /* the value is optional; without one, it is `preset` */
-    FLAG_ACTION, /* no flag, but a word that says what the command does, as in `cluster unregister`; only the help uses it */
+    FLAG_MAYBE, /* the value is optional; without a value, the flag gets `preset` */
+    /* Not a flag, but a word that says what the command does, as in `cluster unregister`; only the help uses
+     * such rows. */
+    FLAG_ACTION,
 };
 
 struct flag {
     const char *name;
-    char letter; /* 0: none */
+    char letter; /* the flag's one-letter form; 0 if it has none */
     enum flag_kind kind;
     const char *value;  /* the value's placeholder in the help, such as FILE */
-    const char *preset; /* the default; for FLAG_MAYBE, the value if none is given; NULL: none */
-    /* The flag isn't supported, and this sentence says what to do; NULL: it is supported. */
+    const char *preset; /* the default, or NULL; for FLAG_MAYBE, the value if the flag is given without one */
+    /* If not NULL, weir doesn't support this flag, and this sentence tells the user what to do instead. */
     const char *advice;
-    const char *help; /* NULL: left out of the help */
+    const char *help; /* NULL leaves the flag out of the help */
 };
 
 /* clang-format off */
@@ -36,7 +38,7 @@ struct flag {
 
 struct flag_value {
     bool given;
-    int times; /* on the command line */
+    int times; /* how often the flag occurs on the command line */
     const char *text;
     int64_t number;
     const char **list;
@@ -50,24 +52,27 @@ struct flags {
     int n_rest;
 };
 
-/* `rows` ends with a NULL name. rest_max is the maximum number of positional arguments. On an error, returns false and writes a
- * message to `why`. */
+/* Parses the command line by the table `rows`, which ends with a NULL name. `rest_max` is the maximum number
+ * of positional arguments. On an error, returns false and writes a message to `why`. */
 bool flags_parse(struct flags *f, const struct flag *rows, int argc, char **argv, int rest_max,
                  struct arena *a, struct bytes *why);
 /* For these functions, `name` must be a flag in the table. */
 bool flag_given(const struct flags *f, const char *name);
-const char *flag_text(const struct flags *f, const char *name); /* NULL: not given and no default */
+/* Returns NULL if the flag wasn't given and has no default. */
+const char *flag_text(const struct flags *f, const char *name);
 int64_t flag_number(const struct flags *f, const char *name);
 const struct flag_value *flag_list(const struct flags *f, const char *name);
 bool flag_is_defined(const struct flags *f, const char *name); /* true if the command has this flag */
-bool flag_is_present(const struct flags *f, const char *name); /* true if it is defined and given */
-/* Replaces the default in the flag's row. */
+/* True if the command has this flag, and it was given. */
+bool flag_is_present(const struct flags *f, const char *name);
+/* Makes `text` the flag's default, in place of the default in the flag's row. */
 void flag_set_default(struct flags *f, const char *name, const char *text);
 /* Sets a flag as if it had been given on the command line. On an error, returns false and writes a message to `why`. */
 bool flag_set(struct flags *f, const char *name, const char *text, struct bytes *why);
-/* If a flag was given by its older name, copies its value to the new one. */
+/* If a flag was given under its older name `older`, copies the value to the flag `name`. */
 void flag_apply_alias(struct flags *f, const char *older, const char *name);
 
-/* Lists the actions and flags of a command with their help, one row each, without headings. The caller drops the table. */
+/* Builds a table for --help, with one row for each action and flag of a command, and no headings. The caller
+ * drops the table. */
 struct table;
 void flags_build_help_table(const struct flag *rows, struct table *out, struct arena *a);

@@ -7,7 +7,7 @@
 struct named_partition {
     struct slice topic;
     int32_t partition;
-    int64_t offset; /* -1 unless with_offset was true */
+    int64_t offset; /* -1 unless the file was read with `with_offset` */
 };
 
 struct named_partitions {
@@ -15,5 +15,6 @@ struct named_partitions {
     int n;
 };
 
-/* with_offset: each partition also needs an "offset". Returns false if it has reported an error. */
+/* Reads the file. With `with_offset`, each partition must also have an "offset". Returns false after printing
+ * an error. */
 bool partitions_file_read(struct tool *t, const char *path, bool with_offset, struct named_partitions *out);

@@ -29,54 +29,59 @@ enum rows_format { ROWS_PLAIN, ROWS_TERMINAL, ROWS_JSON };
 
 struct column {
     const char *heading;
-    const char *cell; /* a template */
-    int width;        /* the minimum; see enum padding */
+    const char *cell; /* the template for the column's cells, such as "{topic}" */
+    int width;        /* the column's minimum width; see enum padding */
     bool hidden;
 };
-/* COLUMN("TOPIC", "{topic}"), or COLUMN("EPOCH", "{epoch|-}", 15, .hidden = !verbose) */
+/* For example COLUMN("TOPIC", "{topic}"), or COLUMN("EPOCH", "{epoch|-}", 15, .hidden = !verbose). */
 #define COLUMN(title, template, ...)                                                                         \
     {                                                                                                        \
         .heading = title, .cell = template, __VA_ARGS__                                                      \
     }
 
-/* The text of a list. With both `line` and `columns`, a terminal gets the table and plain output gets the lines. */
+/* Says how a list of rows is printed as text. If both `line` and `columns` are set, a terminal gets the
+ * table, and plain output gets the lines. */
 struct layout {
     const char *line;             /* a template, printed at the end of each row */
     const struct column *columns; /* ends with {0}; the table is printed at the end of the list */
     enum padding padding;
-    const char *empty; /* printed instead if the list has no rows; NULL: a table still has its headings */
+    /* The text to print if the list has no rows; if NULL, an empty table still prints its headings. */
+    const char *empty;
 };
 
 /* Only tools/cli reads these fields. */
 struct rows {
     struct bytes *out;
     enum rows_format format;
-    int width; /* of the terminal */
+    int width; /* the terminal's width */
     struct json json;
     VECTOR(struct rows_level) levels; /* the open lists and rows */
-    VECTOR(struct rows_field) fields; /* of the open rows */
+    VECTOR(struct rows_field) fields; /* the fields of the open rows */
     struct bytes values;              /* the text of these fields */
     struct bytes scratch;
 };
 void rows_init(struct rows *r, struct bytes *out, enum rows_format format, int width);
 void rows_drop(struct rows *r); /* lists and rows may still be open */
 
-/* layout NULL: the list has no text of its own; its rows may call row_print(). */
+/* Opens a list of rows. If `layout` is NULL, the list prints no text by itself, and its rows may call
+ * row_print(). */
 void rows_begin(struct rows *r, const char *key, const struct layout *layout);
 void rows_end(struct rows *r);
 void row_begin(struct rows *r, const char *key);
 void row_end(struct rows *r);
 
-void row_text(struct rows *r, const char *key, struct slice text);    /* a null slice is null */
-void row_str(struct rows *r, const char *key, const char *text);      /* NULL is null */
+void row_text(struct rows *r, const char *key, struct slice text);    /* a null slice gives a null field */
+void row_str(struct rows *r, const char *key, const char *text);      /* NULL gives a null field */
 void row_binary(struct rows *r, const char *key, struct slice bytes); /* see json_bytes() */
 void row_int(struct rows *r, const char *key, int64_t number);
-void row_optional(struct rows *r, const char *key, bool present, int64_t number); /* null unless present */
+/* Adds a number, or a null field if `present` is false. */
+void row_optional(struct rows *r, const char *key, bool present, int64_t number);
 void row_number(struct rows *r, const char *key, double number, int digits);
 void row_bool(struct rows *r, const char *key, bool yes);
 /* Adds a list of numbers: an array in JSON, and 1,2,3 in text. If n < 0, the field is null. */
 void row_ids(struct rows *r, const char *key, const int32_t *v, int n);
-void row_json(struct rows *r, const char *key, struct slice json); /* a value that is JSON already */
+/* Adds a field whose value is JSON text already. */
+void row_json(struct rows *r, const char *key, struct slice json);
 /* Adds a field for text output only; JSON omits it. If an earlier field has the same key, templates print this text instead. */
 void row_label(struct rows *r, const char *key, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 
@@ -86,9 +91,10 @@ static inline bool rows_are_text(const struct rows *r)
     return r->format != ROWS_JSON;
 }
 
-/* Text that is printed at once. JSON output leaves it out. */
+/* Prints the template at once, filled with the fields of the open rows. With JSON output, prints nothing. */
 void row_print(struct rows *r, const char *template);
 /* Prints the open row as a one-row table. */
 void row_print_table(struct rows *r, const struct layout *layout);
 void rows_printf(struct rows *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-struct bytes *rows_text_buffer(struct rows *r); /* returns the buffer for such text */
+/* Returns the buffer to which the caller may append text that JSON output leaves out. */
+struct bytes *rows_text_buffer(struct rows *r);

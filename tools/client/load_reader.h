@@ -1,21 +1,24 @@
-/* Asks all brokers who causes their load, and adds up their responses (cluster/load.h).
- * Loop: the main thread, with a session. Memory: from session_arena(). */
+/* Asks all brokers which clients, users, topics and partitions cause their load, and adds up the responses
+ * (cluster/load.h).
+ * Loop: the main thread, in a session with the cluster. Memory: from session_arena(). */
 #pragma once
 #include "cluster/load.h"
 #include "tools/client/missing_nodes.h"
 
-/* What one broker does in a second: the bytes of records that clients write and read, and their requests. */
+/* One broker's load per second: the bytes of records that clients write and read, and the clients' requests
+ * and errors. */
 struct broker_load {
     int32_t id;
     double bytes_in, bytes_out, requests, errors;
 };
 
 struct cluster_load {
-    struct broker_load *brokers;        /* n_brokers of them */
+    struct broker_load *brokers;        /* has `n_brokers` elements */
     struct load_rows views[LOAD_VIEWS]; /* each has at most `limit` rows, the busiest first */
     struct missing_nodes missing;
-    int n_brokers; /* that have responded */
+    int n_brokers; /* the number of brokers that have responded */
 };
 
-/* False: it has reported an error. With is_optional, a user who may not describe the cluster gets no rows and no error. */
+/* Reads the load of all brokers. Returns false after printing an error. With `is_optional`, a user who may
+ * not describe the cluster gets an empty result instead of an error. */
 bool load_read(struct tool *t, enum load_order order, int limit, bool is_optional, struct cluster_load *out);

@@ -10,5 +10,6 @@ void scram_users_alter(struct tool *t, const char *user, const struct properties
 /* Parses the values of `storage format --add-scram`: SCRAM-SHA-256=[name=alice,password=SECRET], also with iterations=,
  * salt= and saltedpassword=. Memory: t->arena. Returns false if it has reported an error. */
 bool scram_users_parse(struct tool *t, const struct flag_value *list, struct initial_users *out);
-/* Prints the mechanisms of a user's credentials. user NULL: of all users. It needs a session. */
+/* Prints the SCRAM mechanisms for which the user has credentials; for all users if `user` is NULL. The
+ * session must have begun. */
 void scram_users_describe(struct tool *t, const char *user);

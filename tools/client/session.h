@@ -16,10 +16,10 @@
 #include "proto/schema/Metadata.h"
 #include "tools/cli/tool.h"
 
-/* Starts a session with --bootstrap-server, or with --bootstrap-controller if that was given.
- * Returns false if it has reported an error. */
+/* Starts a session with --bootstrap-server, or with --bootstrap-controller if that was given. Returns false
+ * after printing an error. */
 bool session_begin(struct tool *t);
-/* Starts a session with t->options. false: options.bootstrap isn't a list of host:port. */
+/* Starts a session with t->options. Returns false if options.bootstrap isn't a list of host:port. */
 bool session_open(struct tool *t);
 /* Connects the session to other servers, with the same login. On an error it prints a message, and returns false. */
 bool session_move(struct tool *t, const char *servers, bool to_controllers);
@@ -27,23 +27,26 @@ bool session_move(struct tool *t, const char *servers, bool to_controllers);
 /* Returns the route for a request that changes metadata. Any broker forwards such a request, but of the controllers only the
  * active one accepts it. */
 struct client_route session_controller_route(struct tool *t);
-/* With --bootstrap-controller: sends DescribeCluster, so that client_node() reaches each controller. Returns the finished call. */
+/* For a session with --bootstrap-controller: sends DescribeCluster to learn the controllers' addresses, so
+ * that client_node() can reach each controller. Returns the finished call. */
 const struct client_call *session_list_controllers(struct tool *t);
 
 struct arena *session_arena(struct tool *t);
-void *session_request(struct tool *t, int16_t api_key); /* a new request with default values */
+void *session_request(struct tool *t, int16_t api_key); /* Returns a new request with default values. */
 /* Frees all requests and responses. */
 void session_reset_arena(struct tool *t);
 
-/* Sends a request and returns the response. Returns NULL if it has reported an error. */
+/* Sends a request and returns the response. Returns NULL after printing an error. */
 const void *session_send(struct tool *t, struct client_route route, int16_t api_key, const void *in);
-/* The same for a Metadata request, which creates no topic. name NULL: all topics. */
+/* These two functions send a Metadata request, which creates no topic. They return the response, or NULL
+ * after printing an error. A NULL `name` asks for all topics. */
 const struct MetadataResponse *session_list_brokers(struct tool *t);
 const struct MetadataResponse *session_list_topics(struct tool *t, const char *name);
-/* Returns the URL of a broker's schema registry, from t->arena. Any user may ask. NULL: it has none, or `why` says why it can't be
- * asked; no error is reported. */
+/* Returns the URL of a broker's schema registry, allocated in t->arena. Any user may ask for it. Returns NULL
+ * if the broker has no registry, or if the broker can't be asked; in that case *why has the reason. Prints no
+ * error. */
 const char *session_find_registry(struct tool *t, const char **cluster_id, const char **why);
-/* Sends a request and returns the finished call. It reports no error. */
+/* Sends a request and returns the finished call. Prints no error if the request has failed. */
 struct client_call *session_try(struct tool *t, struct client_route route, int16_t api_key, const void *in);
 /* Sends several requests at once: call session_queue_call() for each, then session_wait(). After that, tool_response_or_fail() returns the
  * responses. Read call->err instead if an error shouldn't end the command. */
@@ -52,27 +55,32 @@ struct client_call *session_queue_call(struct tool *t, struct client_route route
 void session_wait(struct tool *t);
 /* Sends a call that the caller has initialised, and waits for the response. */
 void session_call(struct tool *t, struct client_call *call);
-void session_call_all(struct tool *t, struct client_call *calls, int n); /* at least one, all at once */
+/* Sends `n` calls at once, and waits for all of them. `n` must be at least 1. */
+void session_call_all(struct tool *t, struct client_call *calls, int n);
 
-/* A temporary error, such as a coordinator that is moving, is handled by running the whole action again:
+/* A command handles a temporary error, such as a coordinator that is moving, by running its whole action
+ * again:
  *
  *     do
- *         action(t);                              // if (is_temporary(err) && session_schedule_retry(t)) return;
+ *         action(t);                  // if (is_temporary(err) && session_schedule_retry(t)) return;
  *     while (session_should_repeat(t));
  *
- * session_schedule_retry() ends the action as tool_fail() does, but prints nothing. false: the timeout is over, and the caller has to
- * report the error. session_should_repeat() returns true after session_schedule_retry(), when it has restarted the session. */
+ * session_schedule_retry() ends the action as tool_fail() does, but prints nothing. It returns false if the
+ * command's timeout is over; the caller must then report the error. If a retry was scheduled,
+ * session_should_repeat() restarts the session and returns true. */
 bool session_schedule_retry(struct tool *t);
 bool session_should_repeat(struct tool *t);
 /* Calls session_schedule_retry() if the error says that another broker leads the partition now, and returns its result. */
 bool session_retry_if_leader_moved(struct tool *t, int16_t code);
-/* Prints t->out, waits, and starts afresh: with new connections, no requests or responses, and no error. */
+/* Prints t->out, waits `ms`, and starts the session afresh: with new connections, without the old requests
+ * and responses, and with the error cleared. */
 void session_restart(struct tool *t, int ms);
 
 /* See client_set_address(). */
 void session_set_node_address(struct tool *t, int32_t node, struct slice host, uint16_t port);
 void session_forget_leaders(struct tool *t); /* forgets the cached partition leaders */
-/* session_has_reconnected() is true once a connection to the node has been opened since session_watch_node(). */
+/* session_watch_node() begins to watch a node. session_has_reconnected() returns true once a new connection
+ * to that node has been opened since then. */
 void session_watch_node(struct tool *t, int32_t node);
 bool session_has_reconnected(struct tool *t);
 void session_pause(struct tool *t, int ms);

@@ -1,8 +1,10 @@
-/* Checks a topic's name that a person has typed. Loop: the main thread, with a session. */
+/* Checks that a topic whose name the user has typed exists, and otherwise suggests a similar name.
+ * Loop: the main thread, in a session with the cluster. */
 #pragma once
 #include "tools/client/session.h"
 
 /* Reports that the topic doesn't exist, and suggests a similar one. */
 void topic_report_missing(struct tool *t, const char *name);
-/* Does that if the broker doesn't know the topic, and never creates it. Returns false if it has reported an error. */
+/* Asks the broker whether the topic exists, without creating it. If it doesn't exist, calls
+ * topic_report_missing(). Returns false after printing an error. */
 bool topic_check_exists(struct tool *t, const char *name);

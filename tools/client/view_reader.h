@@ -1,5 +1,5 @@
-/* Reads the state of a cluster (cluster/view.h). Plans (plan.h), diagnoses and the steps of a rolling restart
- * (roll.h) are functions of this value.
+/* Reads a *view* of a running cluster (cluster/view.h): its brokers, partitions, reassignments and so on.
+ * Plans for moves (plan.h), diagnoses and the steps of a rolling restart (roll.h) are computed from a view.
  *
  * Loop:   the main thread.
  * Memory: from the arena of the session, until session_reset_arena(). */
@@ -8,30 +8,38 @@
 #include "proto/schema/DescribeQuorum.h"
 #include "tools/client/session.h"
 
-/* Four ways to read a view. They differ in the parts that they require (x) and those that are optional (o):
+/* Four functions read a view of the cluster. They differ in which parts they require (x), and which parts
+ * they read only if possible (o):
  *
- *                    brokers, partitions   moves   directories   voters   min_isr
- *     view_read_replicas()    x                                                      to find the brokers of a partition
- *     view_read()             x              x          o                            to plan moves
- *     view_read_all()         x              o          o           o        o       to show the cluster
- *     view_poll()             x              o                      x        x       while nodes restart
+ *                           brokers,
+ *                           partitions  moves  directories  voters  min_isr  purpose
+ *     view_read_replicas()      x                                            find a partition's brokers
+ *     view_read()               x         x         o                        plan moves
+ *     view_read_all()           x         o         o         o        o     show the cluster
+ *     view_poll()               x         o                   x        x     watch nodes restart
  *
- * The last two also ask which program each broker runs, and view_read_all() which one the controllers run.
- * The balancer's status comes with the moves. For view_read(), a broker that is to leave counts as cordoned.
- * A broker that doesn't report its directories is marked as silent. With --bootstrap-controller, view_read() gets only the
- * partitions that are being moved. The first three return false if they have reported an error. */
+ * The last two also ask whether each broker runs weir or Kafka, and view_read_all() asks the controllers too.
+ * The balancer's status is read together with the moves. For view_read(), a broker that is to leave the
+ * cluster counts as cordoned.
+ * A broker that doesn't report its directories is marked as silent. With --bootstrap-controller, view_read()
+ * gets only the partitions that are being moved. The first three functions return false after printing an
+ * error. */
 bool view_read_replicas(struct tool *t, struct view *out);
 bool view_read(struct tool *t, struct view *out);
 bool view_read_all(struct tool *t, struct view *out);
-/* Returns NULL, or the reason for the failure. Unlike the two above, it doesn't end the command. */
+/* Reads a view while nodes restart. Returns NULL, or the reason for the failure. Unlike the functions above,
+ * a failure doesn't end the command. */
 const char *view_poll(struct tool *t, struct client_route from, struct view *out);
 
-/* Reads only the balancer's status. The view has none if that fails; no error is reported. */
+/* Returns a view that has only the balancer's status. If the request fails, the view has no status, and no
+ * error is printed. */
 struct view view_read_balancer(struct tool *t);
 
-/* Queues an ApiVersions request. After session_wait(), view_program_of() says what has responded. */
+/* Queues an ApiVersions request. After session_wait(), view_program_of() tells whether weir or Kafka has
+ * responded. */
 struct client_call *view_queue_versions(struct tool *t, struct client_route to);
-enum node_program view_program_of(const struct client_call *versions); /* unknown for NULL */
+/* For a NULL call, the program is unknown. */
+enum node_program view_program_of(const struct client_call *versions);
 
 /* Sends DescribeQuorum. The state of the controllers is in topics.v[0].partitions.v[0]. On failure, returns NULL and sets *why,
  * unless `why` is NULL. */

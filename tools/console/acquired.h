@@ -1,11 +1,13 @@
-/* Goes through the records that a ShareFetch has acquired in one partition, and builds their acknowledgements. The response has whole
- * batches, so it may have records that belong to other members, and it lacks acquired offsets that compaction has removed.
+/* For a consumer in a share group (KIP-932): delivers the records that a ShareFetch has acquired in one
+ * partition, and builds their acknowledgements. The response has whole batches, so it may also have records
+ * that belong to other members. And it lacks acquired offsets that compaction has removed.
  *
- * Loop:   any; it sends nothing.
+ * Loop:   any; this module sends nothing.
  * Memory: the acknowledgements come from the arena.
  * Always: 1. deliver() gets only acquired records, each at most once, in the order of their offsets.
  *         2. A record is acknowledged with `type` only if deliver() has returned true for it.
- *         3. An acquired offset without a record is acknowledged as a gap. Whatever is left after an error or a refusal is released. */
+ *         3. An acquired offset without a record is acknowledged as a gap. The records that are left after an
+ *            error, or after deliver() has returned false, are released. */
 #pragma once
 #include "base/containers/vector.h"
 #include "proto/batch.h"
@@ -24,18 +26,22 @@ struct acquired_record {
 struct acquired_reader {
     struct codec_cache *codecs;
     enum acknowledge_type type;
-    bool rejects_damaged; /* a batch that can't be read is rejected, and isn't an error */
-    /* Returns false to refuse this record and the rest. */
+    /* A batch that can't be read is acknowledged as rejected, and doesn't count as an error. */
+    bool rejects_damaged;
+    /* Gets each acquired record. Returning false refuses this record and all later ones, which are then
+     * released. */
     bool (*deliver)(void *arg, const struct acquired_record *r);
     void *arg;
 };
 
 struct acknowledgements {
-    VECTOR(struct ShareAcknowledgeRequest_AcknowledgementBatch); /* each has one type */
+    /* Each element has a single type of acknowledgement. */
+    VECTOR(struct ShareAcknowledgeRequest_AcknowledgementBatch);
     enum err err;         /* why a batch couldn't be read, even if it was rejected */
-    int64_t error_offset; /* the first offset that wasn't read then */
+    int64_t error_offset; /* with `err`: the first offset that couldn't be read */
 };
 
-/* Returns false, and delivers nothing, unless the acquired ranges are valid and ascend. */
+/* Delivers the partition's acquired records, and fills `out` with their acknowledgements. Returns false, and
+ * delivers nothing, unless the response's acquired ranges are valid and ascending. */
 bool acquired_read(const struct acquired_reader *reader, const struct ShareFetchResponse_PartitionData *p,
                    struct arena *a, struct acknowledgements *out);

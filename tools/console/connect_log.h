@@ -4,8 +4,9 @@
 #pragma once
 #include "net/client/connect_error.h"
 
-/* The callback that checks certificates logs OpenSSL's verdict as a number after this text. */
+/* weir's callback that checks certificates logs this text, followed by OpenSSL's result as a number. */
 #define CONNECT_LOG_VERDICT "weir's verdict: "
 
-/* first_contact: no broker has responded yet. false: the line isn't about a failed connection. */
+/* Parses one log line of librdkafka. Returns false if the line isn't about a failed connection.
+ * `first_contact` says that no broker has responded yet. */
 bool connect_log_parse(const char *facility, const char *line, bool first_contact, struct connect_error *out);

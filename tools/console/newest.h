@@ -1,16 +1,19 @@
 /* Finds the newest records of some partitions, for `weir consume --last N`.
  *
- * Offsets can't be counted back: compaction leaves gaps, and transaction markers and aborted records take offsets too. So the partitions
- * are read backwards, in rounds. Each round reads a wider window of those partitions whose older records could still be among the newest.
+ * Subtracting N from the end offset doesn't work: compaction leaves gaps, and transaction markers and aborted
+ * records take offsets too. So the partitions are read backwards, in rounds. Each round reads a wider
+ * *window* (a range of offsets) of those partitions whose older records could still be among the newest.
  *
  *     while (newest_next_round(&n))
  *         for each partition, for each record in its window:
  *             newest_add(&n, …);
  *     n.records has the result
  *
- * Order:  by timestamp, but each partition keeps the order of its offsets. A record counts as no older than those in the
- *         NEWEST_LOOK_BACK offsets before it, so that a late one doesn't hide them, and then as no newer than those after it.
- *         Without that limit, one timestamp from the future would put its whole partition first.
+ * Order:  by timestamp, but each partition keeps the order of its offsets. To that end, timestamps are
+ *         adjusted in two steps. First, a record counts as no older than the records in the NEWEST_LOOK_BACK
+ *         offsets before it, so that a late record doesn't hide those. Then a record counts as no newer than
+ *         the records after it. Without the limit of NEWEST_LOOK_BACK, one timestamp from the future would
+ *         make its whole partition the newest.
  * Loop:   any.
  * Memory: from the heap, until newest_drop(). Texts are copied. */
 #pragma once
@@ -19,19 +22,19 @@
 enum { NEWEST_LOOK_BACK = 16 };
 
 struct newest_record {
-    int part; /* an index of `parts` */
+    int part; /* the index of the record's partition in `newest.parts` */
     int64_t offset, time_ms;
     struct slice text;
 };
 
 struct newest_part {
-    int64_t from, to; /* the window of this round: from <= offset < to; it may be empty */
+    int64_t from, to; /* the offsets to read in this round: from <= offset < to; the range may be empty */
     /* private */
     int64_t begin;     /* no record before this offset can be among the newest */
-    int64_t first;     /* the records of the window before this offset only lend their timestamps */
-    int64_t oldest_ms; /* of the earlier windows */
+    int64_t first;     /* records of this round before this offset are read only for their timestamps */
+    int64_t oldest_ms; /* the oldest timestamp in the ranges that earlier rounds have read */
     VECTOR(struct newest_record) window;
-    /* The last ones of the window, with their own timestamps and no texts. */
+    /* The last records that this round has read, with their original timestamps and without their texts. */
     VECTOR(struct newest_record) recent;
 };
 
@@ -41,14 +44,15 @@ struct newest {
     /* private */
     struct heap *heap;
     int wanted;
-    int64_t width; /* of the windows; 0: no round has begun */
+    int64_t width; /* how many offsets a round reads of each partition; 0 before the first round */
 };
 
 void newest_init(struct newest *n, struct heap *heap, int wanted); /* wanted > 0 */
 void newest_drop(struct newest *n);
 /* Before the first round: adds a partition that has the offsets from `begin` to before `end`. Neither is negative. */
 void newest_add_partition(struct newest *n, int64_t begin, int64_t end);
-/* Chooses the next windows. Returns false if all are empty: the result is complete. */
+/* Chooses the range of offsets to read next in each partition. Returns false if all ranges are empty; the
+ * result is then complete. */
 bool newest_next_round(struct newest *n);
-/* Adds the next record of a partition's window. */
+/* Adds the next record that the caller has read from a partition's range in this round. */
 void newest_add(struct newest *n, struct newest_record record);

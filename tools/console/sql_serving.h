@@ -1,8 +1,10 @@
-/* `weir sql server`: ksqlDB's REST API, and a share of the persistent queries of a service id.
+/* `weir sql server`: serves ksqlDB's REST API, and runs this server's share of the persistent queries of a
+ * service id.
  *
- * Loop:   the main thread keeps the copy of the ACLs current. The tool's NET loop has the connections, workers run statements, and the
- *         service has threads of its own.
- * Errors: by tool_fail(). */
+ * Loop:   the main thread keeps the server's copy of the ACLs up to date. The tool's NET loop has the HTTP
+ *         connections, worker threads run the statements, and the persistent queries have threads of their
+ *         own.
+ * Errors: reported by tool_fail(). */
 #pragma once
 #include "sql/engine.h"
 #include "tools/cli/tool.h"
@@ -11,11 +13,13 @@ struct sql_server_options {
     struct heap *heap;
     struct sql_cluster *cluster;
     const char *service_id, *state_dir;
-    /* The queries of a file; the server then takes no statements. NULL: it runs those of the catalog. */
+    /* Persistent queries from a file. With these, the server accepts no statements. If NULL, the server runs
+     * the catalog's queries. */
     const struct sql_definition *const *definitions;
     int n_definitions;
-    void (*log)(void *unused, const char *text); /* on any thread */
+    void (*log)(void *unused, const char *text); /* may be called on any thread */
 };
 
-/* Takes its address, TLS and login from the tool's flags and settings, prints its URL, and serves until the cluster is interrupted. */
+/* Runs the server until options->cluster is interrupted. The server takes its address, TLS and login from the
+ * tool's flags and settings, and prints its URL. */
 void sql_server_run(struct tool *t, const struct sql_server_options *options);

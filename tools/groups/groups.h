@@ -1,10 +1,10 @@
-/* What the commands for groups and `transactions` have in common: lists groups, finds their coordinators, and reads
- * their members and committed offsets.
+/* What the commands for groups and the command `transactions` share: listing groups, finding their
+ * coordinators, and reading their members and committed offsets.
  *
- * Loop:   the main thread, with a session.
+ * Loop:   the main thread, in a session with the cluster.
  * Memory: from session_arena().
- * Errors: false or NULL if it has reported an error, or after session_schedule_retry() if a coordinator is moving. So callers loop with
- *         session_should_repeat(). */
+ * Errors: a function returns false or NULL after printing an error, or after session_schedule_retry() if a
+ *         coordinator is moving. So callers loop with session_should_repeat(). */
 #pragma once
 #include "proto/schema/FindCoordinator.h"
 #include "proto/schema/GroupLag.h"
@@ -14,9 +14,11 @@
 #include "tools/client/positions.h"
 
 struct group_member {
-    struct slice id, instance, client, host; /* instance: null unless the member is static */
-    int32_t epoch;                           /* -1: the classic protocol has none */
-    int8_t upgraded; /* 1: uses the new protocol; 0: the classic one; -1: the whole group is classic */
+    struct slice id, instance, client, host; /* `instance` is null unless the member is static */
+    int32_t epoch;                           /* -1 in the classic protocol, which has no member epoch */
+    /* 1 if the member uses the consumer protocol (KIP-848), 0 if the classic one; -1 if the whole group is
+     * classic. */
+    int8_t upgraded;
     struct positions assigned, target; /* sorted */
 };
 
@@ -25,23 +27,30 @@ struct group {
     const struct FindCoordinatorResponse_Coordinator *coordinator;
     bool exists;
     struct slice state, assignor;
-    int32_t epoch, target_epoch; /* -1: the classic protocol has none */
+    int32_t epoch, target_epoch; /* -1 in the classic protocol, which has no such epochs */
     struct group_member *members;
     int n_members;
-    struct positions committed; /* sorted. In a share group, the start offsets; -1: there is none yet */
-    const struct GroupLagResponse_Group *verdict; /* lag_causes.h; NULL: there is none */
-    const struct NodeLoadResponse_Row *throttled; /* a member that a quota slows down; NULL: none is known */
-    const struct NodeLoadResponse_Row *denied;    /* the same for a member that may not read a topic */
+    /* The committed offsets, sorted. For a share group, the start offsets, with -1 where there is none
+     * yet. */
+    struct positions committed;
+    /* The coordinator's diagnosis of the group's lag (lag_causes.h); NULL if there is none. */
+    const struct GroupLagResponse_Group *verdict;
+    /* A member that a quota slows down; NULL if none is known. */
+    const struct NodeLoadResponse_Row *throttled;
+    /* A member that an ACL keeps from reading a topic; NULL if none is known. */
+    const struct NodeLoadResponse_Row *denied;
 
-    /* Only for streams groups, which use neither the assignor, the epochs nor the members above. */
-    const struct StreamsGroupDescribeResponse_DescribedGroup *streams; /* NULL: it doesn't exist */
-    struct positions active; /* what its active tasks read, with end offsets and lag */
+    /* These three fields are only for streams groups, which don't use the assignor, the epochs or the members
+     * above. */
+    const struct StreamsGroupDescribeResponse_DescribedGroup *streams; /* NULL if the group doesn't exist */
+    /* The partitions that the group's active tasks read, with their end offsets and lag. */
+    struct positions active;
     struct positions topics_to_delete;
 };
 
 struct coordinator {
     int32_t node;
-    VECTOR(struct slice) ids; /* of its groups */
+    VECTOR(struct slice) ids; /* the ids of the groups that this broker coordinates */
 };
 
 struct groups {
@@ -63,12 +72,13 @@ bool groups_read_list(struct tool *t, const struct group_filter *filter, listed_
 /* True for a consumer group, including one that only commits offsets. False for other protocols, such as Kafka Connect's. */
 bool is_consumers_group(const listed_group *l);
 
-/* `consumer-groups`, `share-groups` and `streams-groups` run the same actions, each on its own kind of group. */
+/* What differs between the commands `consumer-groups`, `share-groups` and `streams-groups`, which run the
+ * same actions, each on its own kind of group. */
 struct group_kind {
     const char *name, *title;
     const char *topic_flag, *all_topics_flag;
-    const char *separator; /* between the names of deleted groups */
-    const char *states[8]; /* spelled as in Kafka's tools; NULL after the last */
+    const char *separator; /* is printed between the names of deleted groups */
+    const char *states[8]; /* the states of such a group, spelled as in Kafka's tools; NULL after the last */
 };
 const struct group_kind *group_kind(const struct tool *t);
 bool is_consumer_command(const struct tool *t);
@@ -80,7 +90,8 @@ bool is_group_of_command(const struct tool *t, const listed_group *l);
 bool groups_find_coordinators(struct tool *t, struct groups *out);
 /* Like groups_find_coordinators(), and also reads the members and committed offsets of these groups. */
 bool groups_read_details(struct tool *t, struct groups *out);
-struct group *group_named(const struct groups *g, struct slice id); /* NULL: not found */
+/* Returns NULL if the list has no such group. */
+struct group *group_named(const struct groups *g, struct slice id);
 /* Finds the group that a response names. Calls tool_fail() and returns NULL if that group wasn't requested. */
 struct group *group_in_response(struct tool *t, const struct groups *g, const struct client_call *call,
                                 struct slice id);
@@ -93,15 +104,16 @@ bool coordinator_retry_if_unavailable(struct tool *t, int16_t code);
 /* Like tool_response_or_fail(), but schedules a retry if the coordinator has just stopped: another broker will soon take over. */
 const void *coordinator_response(struct tool *t, const struct client_call *call);
 
-/* Parts of --describe, for the open row. `none` is the text for an empty assignment. */
+/* These two functions print parts of the output of --describe, for the open row. `none` is the text for an
+ * empty assignment. */
 void group_add_assignment_field(struct tool *t, const char *key, const struct positions *p, const char *none);
 void group_print_state_table(struct tool *t, const struct group *group, const struct column *columns);
 
-/* What differs for share groups, in cmd_share_groups.c. */
+/* The two actions that differ for share groups. They are in cmd_share_groups.c. */
 void share_group_print(struct tool *t, const struct group *group);
 void share_group_delete_offsets(struct tool *t, const char *group, const struct positions *topics);
 
-/* Where --reset-offsets moves committed offsets to. */
+/* The flags that say where --reset-offsets moves the committed offsets to. */
 /* clang-format off */
 #define FLAGS_RESET_COMMITTED \
     {"to-earliest", 0, FLAG_BOOL, NULL, NULL, NULL, "reset to the first record"}, \
@@ -115,7 +127,7 @@ void share_group_delete_offsets(struct tool *t, const char *group, const struct 
 /* clang-format on */
 
 /* The actions. */
-void groups_run_action(struct tool *t);   /* cmd_consumer_groups.c: the one that the flags name */
+void groups_run_action(struct tool *t);   /* runs the action that the flags name; in cmd_consumer_groups.c */
 void groups_run_list(struct tool *t);     /* cmd_groups.c */
 void groups_run_describe(struct tool *t); /* cmd_groups_describe.c */
 void groups_run_reset(struct tool *t);    /* cmd_groups_reset.c */

@@ -1,13 +1,17 @@
-/* Says how far consumer groups are behind in time, and why. Their coordinators have measured that within the last 15 s
- * (broker/monitor/lag_verdict.h). Kafka's brokers, and those of weir 0.3.0, say nothing.
+/* Tells how far consumer groups are behind in time, and why. The groups' coordinators have measured that
+ * within the last 15 s (broker/monitor/lag_verdict.h). Kafka's brokers, and those of weir 0.3.0, don't
+ * provide this information.
  *
- * Loop: the main thread, with a session. Memory: from session_arena(). */
+ * Loop: the main thread, in a session with the cluster. Memory: from session_arena(). */
 #pragma once
 #include "tools/groups/groups.h"
 
-/* Sets group.verdict, .throttled and .denied. It reports no error, because the tables are of use without them. */
+/* Asks the brokers why the groups lag, and sets each group's `verdict`, `throttled` and `denied`. Prints no
+ * error, because the command's tables are useful without these fields. */
 void lag_causes_read(struct tool *t, struct groups *g);
-/* Adds fields to the group's open row. A terminal gets a sentence; otherwise a cause goes to stderr. */
+/* Adds the lag in time and its cause to the group's open row. A terminal also gets a sentence about the lag.
+ * If the text output is redirected, that sentence goes to stderr, and only if there is a cause or records
+ * were lost. */
 void lag_cause_print(struct tool *t, const struct group *group);
-/* For a table: "4 min, growing, too-slow". */
+/* Returns the group's lag, trend and cause for a table's cell, such as "4 min, growing, too-slow". */
 const char *lag_cause_in_short(struct arena *a, const struct group *group);

@@ -5,10 +5,11 @@
 
 struct archive {
     struct bytes tar;
-    int64_t now_s; /* the modification time of every file in it */
+    int64_t now_s; /* the modification time of every file in the archive */
 };
 
 void archive_init(struct archive *a, struct heap *h, int64_t now_s);
-void archive_add(struct archive *a, const char *name, struct slice text); /* a name of at most 99 bytes */
+/* Adds a file. `name` has at most 99 bytes. */
+void archive_add(struct archive *a, const char *name, struct slice text);
 void archive_finish(struct archive *a, struct bytes *gzip);
 void archive_drop(struct archive *a);

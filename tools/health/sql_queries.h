@@ -1,12 +1,13 @@
-/* The persistent queries of `weir sql`, for `weir status`.
+/* Lets `weir status` report on the persistent SQL queries that run on the cluster.
  *
- * Loop:   the main thread, with a session.
+ * Loop:   the main thread, in a session with the cluster.
  * Memory: from the session's arena. */
 #pragma once
 #include "cluster/view.h"
 #include "sql/common/report.h"
 #include "tools/client/session.h"
 
-/* Reads the reports of all service ids, and adds the queries that need attention to the view. It leaves out what can't be read. */
+/* Reads the status reports of the persistent queries of all service ids, and adds the queries that need
+ * attention to the view `v`. Reports that can't be read are left out. */
 struct sql_reports sql_queries_survey(struct tool *t, struct view *v);
 void sql_queries_print(struct tool *t, const struct sql_reports *reports);

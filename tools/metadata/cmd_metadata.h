@@ -15,13 +15,15 @@
     FLAGS_TOOL
 /* clang-format on */
 
-/* Finds the metadata at the path in the first argument, or the cluster that a --bootstrap flag names. false after
- * tool_fail() or tool_usage(). From then on Ctrl-C ends the process, because the work may take long. */
+/* Finds the metadata to read: at the path in the first argument, or in the cluster that a --bootstrap flag
+ * names. Returns false after tool_fail() or tool_usage(). After this call, Ctrl-C ends the process at once,
+ * because the work may take long. */
 bool meta_open(struct tool *t, struct meta_location *out);
-/* Returns the index of the first positional argument after the path: 1, or 0 if a cluster replaces the path.
- * WEIR_BOOTSTRAP_SERVERS does that unless the first argument is a file, or has a slash. */
+/* Returns the index of the first positional argument after the path: 1, or 0 if the command reads a running
+ * cluster and so has no path. The variable WEIR_BOOTSTRAP_SERVERS selects a running cluster, unless the first
+ * argument is a file or has a slash. */
 int meta_index_after_path(const struct tool *t);
-/* Parses an offset or a time from the command line. Returns false if it has reported an error. */
+/* Parses an offset or a time from the command line. Returns false after printing an error. */
 bool meta_point(struct tool *t, const char *text, struct meta_point *out);
 /* Adds the fields of a change to the open row. Templates can print its description as {words}. */
 void meta_add_change_fields(struct rows *r, const struct meta_change *c);

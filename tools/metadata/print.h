@@ -1,14 +1,15 @@
-/* Prints parts of an image, as text and as JSON.
+/* Prints parts of the cluster's metadata (an *image*), such as a broker or a partition, as text and as JSON.
  * Loop: any. Memory: text is appended; nothing is kept. */
 #pragma once
 #include "metadata/image.h"
 #include "tools/cli/table.h"
 
-/* Each writes a JSON object. name: as for json_open(). */
+/* The meta_json_…() functions write a part of the metadata as a JSON object. `name` is the object's member
+ * name, as for json_open(). */
 void meta_json_feature(struct json *j, const char *name, const struct image_feature *f);
 void meta_json_broker(struct json *j, const char *name, const struct image_broker *b);
 void meta_json_controller(struct json *j, const char *name, const struct image_controller *c);
-void meta_json_owner(struct json *j, struct slice owner); /* nothing if it is unknown */
+void meta_json_owner(struct json *j, struct slice owner); /* writes nothing if the owner is unknown */
 void meta_json_partition(struct json *j, const char *name, const struct image *i,
                          const struct image_partition *p);
 void meta_json_config(struct json *j, const char *name, const struct image_config *c);

@@ -2,8 +2,9 @@
  *
  * Loop:   the main thread.
  * Memory: one batch. What an item points to lives until the next call.
- * Always: a batch's checksum is checked before its records are decoded. Damaged input is an error and never fails
- *         an assertion. After an error, `why` names file and position, and no more records come. */
+ * Always: a batch's checksum is checked before its records are decoded. Damaged input is an error, and never
+ *         fails an assertion. After an error, `why` names the file and the position, and no more records
+ *         come. */
 #pragma once
 #include "metadata/batches.h"
 #include "tools/metadata/source.h"
@@ -15,7 +16,7 @@ struct meta_item {
     int64_t offset;
     int64_t time_ms;
     int32_t epoch;
-    bool first, last; /* of its batch */
+    bool first, last; /* the record is the first, or the last, of its batch */
     bool is_control;
     struct slice key, value;       /* as stored */
     struct record_message message; /* the decoded value, unless is_control */
@@ -31,14 +32,16 @@ struct meta_reader {
     int32_t seen; /* records read from this batch so far */
     struct arena arena;
     bool torn;       /* the error is that a file ends inside a batch */
-    const char *why; /* NULL: no error */
+    const char *why; /* the error message; NULL if there was no error */
 };
-void meta_reader_open(struct meta_reader *r, struct tool *t, struct meta_source *source); /* owns `source` */
-/* False at the end, or on an error (r->why). */
+/* The reader takes ownership of `source`. */
+void meta_reader_open(struct meta_reader *r, struct tool *t, struct meta_source *source);
+/* Reads the next record. Returns false at the end, or after an error, which is then in r->why. */
 bool meta_reader_next(struct meta_reader *r, struct meta_item *out);
 void meta_reader_close(struct meta_reader *r);
 
-/* Converts the item into a change of the image. false: it doesn't change the image. */
+/* Converts the item into a record that can be applied to the metadata image. Returns false if the item
+ * doesn't change the image. */
 bool meta_item_record(const struct meta_item *i, struct arena *a, struct meta_record *out);
 enum control_type meta_control_type(const struct meta_item *i);
 /* Returns the item's location for messages: "FILE, position 1234, offset 56". */

@@ -1,7 +1,7 @@
-/* The commands of the metadata shell: ls cat cd pwd tree find help exit. They show one image as a file system.
- * Each part of a path may have * ? [] as file names do in a shell.
- * Pure: lines come in, text goes out.
- * Loop: any. Memory: the shell's own few hundred bytes. The image and `out` belong to the caller. */
+/* The commands of the metadata shell: ls, cat, cd, pwd, tree, find, help and exit. They show the cluster's
+ * metadata at one moment (an *image*) as a file system. Each part of a path may have the wildcards * ? [], as
+ * in a Unix shell. This module does no I/O: lines come in, and text goes out.
+ * Loop: any. Memory: the shell needs only a few hundred bytes. The image and `out` belong to the caller. */
 #pragma once
 #include "tools/metadata/tree.h"
 
@@ -18,7 +18,7 @@ void meta_shell_init(struct meta_shell *s, struct heap *h, const struct image *i
                      void (*written)(void *arg), void *arg);
 void meta_shell_drop(struct meta_shell *s);
 void meta_shell_run(struct meta_shell *s, const char *line);
-/* Lists the possible completions of a line's last word, sorted. Directories end with '/'. from: where that word begins in the
- * line. */
+/* Calls `each` for the possible completions of the line's last word, in sorted order. Directories end with
+ * '/'. Sets *from to where that word begins in the line. */
 void meta_shell_complete(struct meta_shell *s, const char *line, size_t *from,
                          void (*each)(void *arg, const char *word), void *arg);

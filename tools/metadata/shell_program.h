@@ -1,4 +1,5 @@
-/* Opens the image that the metadata shell shows, for `weir metadata shell` and for the line editor of weir-console. */
+/* Loads the metadata that the metadata shell shows. `weir metadata shell` uses this module, and so does the
+ * shell's version with a line editor in weir-console. */
 #pragma once
 #include "config/config.h"
 #include "tools/metadata/cmd_metadata.h"
@@ -19,6 +20,6 @@ struct metadata_shell {
     struct meta_shell shell; /* writes to t->out */
     int words;               /* the index of the shell command in t->flags.rest */
 };
-/* Returns false if it has reported an error. */
+/* Loads the metadata that the flags name, and prepares the shell. Returns false after printing an error. */
 bool metadata_shell_open(struct tool *t, struct metadata_shell *m);
 void metadata_shell_close(struct metadata_shell *m);

@@ -6,11 +6,12 @@
 #include "proto/batch.h"
 #include "tools/cli/tool.h"
 
-enum { META_BATCH_MAX = 64 << 20 }; /* far more than controllers write */
+/* The largest batch that is read, which is far more than controllers write. */
+enum { META_BATCH_MAX = 64 << 20 };
 
 struct meta_batch {
     struct batch_view view;
-    const char *where; /* the file's path. This and `position` are also set if next() fails */
+    const char *where; /* the file's path; this field and `position` are set even if next() fails */
     int64_t position;
     int file; /* the index of the file in the source */
 };
@@ -20,16 +21,18 @@ struct meta_source {
      * follow. */
     enum err (*next)(struct meta_source *s, struct meta_batch *out);
     void (*close)(struct meta_source *s);
-    const char *why; /* after next() has failed: a message to print; NULL: print the error */
+    /* After next() has failed: a message to print; if NULL, print the returned error's text. */
+    const char *why;
 };
 
 /* ---- locating the files ---- */
 
 struct meta_file {
     const char *path;
-    int64_t offset;         /* from the name: a segment's base offset or a checkpoint's end offset; else 0 */
-    int32_t epoch;          /* of a checkpoint; -1: the log of a running cluster */
-    struct meta_live *live; /* the running cluster that it is read from; NULL: it is a file */
+    /* From the file's name: a segment's base offset or a checkpoint's end offset; otherwise 0. */
+    int64_t offset;
+    int32_t epoch;          /* a checkpoint's epoch; -1 for the log of a running cluster */
+    struct meta_live *live; /* the running cluster from which the data is read; NULL for a real file */
 };
 
 /* The metadata files at a path. The path may be a directory with segments and checkpoints, the parent of __cluster_metadata-0, one
@@ -40,8 +43,9 @@ struct meta_location {
     int n_logs, n_checkpoints;
     bool directory;
 };
-/* Returns false if it has reported an error. */
+/* Finds the metadata files at `path`. Returns false after printing an error. */
 bool meta_location_find(struct tool *t, const char *path, struct meta_location *out);
 
-/* Reads these files, from the batch with the offset `from` on. n must be 1 for a running cluster. Borrows v. */
+/* Opens a source that reads the `n` files, beginning at the batch with the offset `from`. `n` must be 1 for a
+ * running cluster. `v` must outlive the source. */
 struct meta_source *meta_open_files(struct tool *t, const struct meta_file *v, int n, int64_t from);

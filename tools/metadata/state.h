@@ -1,8 +1,9 @@
-/* Builds an image from metadata records that may be corrupt or inconsistent. Pure.
+/* Builds an *image* (the whole metadata at one moment) from metadata records that may be corrupt or
+ * inconsistent. This module does no I/O.
  *
  * Loop:   one thread.
- * Memory: the image; its nodes are freed through the state's own `free_list` (metadata/pmap.h). Items are borrowed for
- *         the call.
+ * Memory: the image's nodes are freed through the state's own `free_list` (metadata/pmap.h). An item needs to
+ *         be valid only during the call.
  * Always: an inconsistent record changes nothing and is reported (metadata/image_check.h). */
 #pragma once
 #include "metadata/image_check.h"
@@ -16,8 +17,9 @@ struct meta_state {
 };
 void meta_state_init(struct meta_state *s, struct heap *h);
 void meta_state_drop(struct meta_state *s);
-/* Applies the item to the image. Returns NULL, or why the item is invalid. */
+/* Applies the item to the image. Returns NULL, or a message that says why the item is invalid. */
 const char *meta_state_apply(struct meta_state *s, const struct meta_item *i, struct arena *a);
-/* Returns the current image, without a transaction that hasn't ended. The caller drops it by image_unref(…, &s->free_list) before
- * meta_state_drop(). More items may follow. */
+/* Returns the current image, without the records of a metadata transaction that hasn't ended. The caller
+ * releases the image by image_unref(…, &s->free_list) before meta_state_drop(). More items may be applied
+ * afterwards. */
 struct image *meta_state_image(struct meta_state *s);

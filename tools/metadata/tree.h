@@ -19,9 +19,11 @@ struct tree_node {
     const struct image_broker *broker;
     const struct image_controller *controller;
     const struct image_feature *feature;
-    const struct image_config *config; /* for a resource's directory: any one of its settings */
+    /* For the directory of a config resource: any one of that resource's settings. */
+    const struct image_config *config;
     const struct image_acl *acl;
-    const struct image_quota *quota; /* for an entity's directory: any one of its quotas */
+    /* For the directory of a quota entity: any one of that entity's quotas. */
+    const struct image_quota *quota;
 };
 
 struct tree {
@@ -32,7 +34,7 @@ struct tree {
 struct tree_node tree_root(void);
 bool tree_find_child(const struct tree *t, const struct tree_node *dir, const char *name,
                      struct tree_node *out);
-/* false from `each` ends the walk. */
+/* The callback of tree_visit_children(). Returning false ends the visit. */
 typedef bool (*tree_fn)(void *arg, const char *name, const struct tree_node *node);
 void tree_visit_children(const struct tree *t, const struct tree_node *dir, tree_fn each, void *arg);
 /* Appends the content of a file, and a newline. */
@@ -40,5 +42,5 @@ void tree_cat(const struct tree *t, const struct tree_node *file, struct bytes *
 
 /* Makes `path` absolute, without "." and "..", and without a '/' at its end unless it is the root. */
 void tree_resolve_path(const char *cwd, const char *path, struct bytes *out);
-/* Finds a path that tree_resolve_path() has made. false: it doesn't exist. */
+/* Finds the node for a path that tree_resolve_path() has made. Returns false if there is no such node. */
 bool tree_find(const struct tree *t, const char *path, struct tree_node *out);

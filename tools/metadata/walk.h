@@ -1,7 +1,10 @@
-/* Rebuilds the metadata image as it was at one moment, and then at later ones. It starts from a snapshot, or
- * from the beginning of the log, and applies the records that follow.
+/* Rebuilds the cluster's metadata (the *image*) as it was at one point of the metadata log, and then at later
+ * points. A walk starts from a snapshot, or from the beginning of the log, and applies the records that
+ * follow.
  *
- * Loop:   the main thread. Memory: the images. Order: no moment may be earlier than the one before.
+ * Loop:   the main thread.
+ * Memory: that of the images.
+ * Order:  a walk only goes forward, so each point must not be earlier than the point before.
  * Errors: reported by tool_fail(), once. */
 #pragma once
 #include "tools/metadata/point.h"
@@ -12,20 +15,23 @@ struct meta_walk {
     const struct meta_location *place;
     struct meta_state state;
     struct meta_reader reader;
-    struct meta_item held; /* read and not applied yet */
+    struct meta_item held; /* a record that has been read, but not applied yet */
     bool holds, ended;
 };
-/* Begins at the newest checkpoint that isn't after `point`. oldest: begins as early as the files allow. Skips damaged
- * checkpoints with a warning. */
+/* Begins a walk at the newest checkpoint (snapshot file) that isn't after `point`. With `oldest`, the walk
+ * begins as early as the files allow. Damaged checkpoints are skipped with a warning. */
 bool meta_walk_open(struct meta_walk *w, struct tool *t, const struct meta_location *place,
                     struct meta_point point, bool oldest);
-/* Returns the next record up to `point` without applying it. NULL: there is none, or it has reported an error. If the last file ends
- * inside a batch, that is only a warning, because the batch may be being written. */
+/* Returns the next record up to `point`, without applying it. Returns NULL if there is no such record, or
+ * after printing an error. If the last file ends inside a batch, that is only a warning, because a node may
+ * still be writing that batch. */
 const struct meta_item *meta_walk_peek(struct meta_walk *w, struct meta_point point);
-bool meta_walk_apply(struct meta_walk *w); /* applies that record; false if it has reported an error */
-/* Applies all records up to `point`; NULL if it has reported an error. */
+/* Applies the record that meta_walk_peek() has returned. Returns false after printing an error. */
+bool meta_walk_apply(struct meta_walk *w);
+/* Applies all records up to `point`, and returns the image. Returns NULL after printing an error. */
 struct image *meta_walk_to(struct meta_walk *w, struct meta_point point);
 void meta_walk_close(struct meta_walk *w);
 
-/* Loads a checkpoint into an empty state. Returns NULL, or why it isn't complete. */
+/* Loads a checkpoint into an empty state. Returns NULL, or a message that says why the checkpoint isn't
+ * complete. */
 const char *meta_load_checkpoint(struct tool *t, const struct meta_file *f, struct meta_state *s);

@@ -15,7 +15,7 @@ struct meta_change {
     const char *kind;           /* "feature", "broker", "topic", "partition", "config", … */
     const char *subject;        /* "orders-0", "2", "topic orders" */
     const char *what;           /* "leader", "fenced", "created", "deleted", … */
-    const char *before, *after; /* the old and the new value; NULL: none */
+    const char *before, *after; /* the old and the new value; NULL where there is no value */
     const char *words;          /* the complete description, as one line */
 };
 typedef void (*meta_change_fn)(void *arg, const struct meta_change *c);
@@ -23,7 +23,8 @@ typedef void (*meta_change_fn)(void *arg, const struct meta_change *c);
 void meta_report_changes(const struct image *before, const struct image *after, struct heap *h,
                          meta_change_fn each, void *arg);
 
-const char *meta_ids_text(struct ids ids, struct arena *a); /* 1,2,3; "none" */
+/* Returns a list such as 1,2,3, or "none" for an empty list. */
+const char *meta_ids_text(struct ids ids, struct arena *a);
 const char *meta_endpoints_text(const struct endpoint *v, int32_t n, struct arena *a);
 /* The value of a setting; "(hidden)" for a secret. */
 struct slice meta_config_value(const struct image_config *c);

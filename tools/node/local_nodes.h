@@ -1,4 +1,4 @@
-/* Finds the nodes that run on this machine in its list of processes.
+/* Finds the nodes that run on this machine, by searching the machine's list of processes.
  * Loop: the main thread. Memory: from t->arena. */
 #pragma once
 #include "tools/cli/tool.h"
@@ -11,11 +11,14 @@ struct local_node {
     struct local_node *next;
 };
 
-/* NULL: no node runs here, or its process belongs to another user. */
+/* Returns a linked list of the nodes that run on this machine. Returns NULL if there is none, or if the
+ * node's process belongs to another user. */
 struct local_node *local_nodes_find(struct tool *t);
-/* Finds the JVM that runs Apache Kafka with this settings file. Returns the number of its arguments; 0: there is none. */
+/* Finds the JVM that runs Apache Kafka with this settings file, and sets *out to its arguments. Returns the
+ * number of arguments, or 0 if there is no such JVM. */
 int local_kafka_arguments(struct tool *t, const char *settings, char ***out);
-/* True if one of the addresses, HOST:PORT,…, is of this machine and has a port on which the node listens. The node needn't respond. */
+/* Returns true if one of the `addresses` (HOST:PORT,…) belongs to this machine, and has a port on which the
+ * node listens. The node needn't respond. */
 bool local_node_listens_at(struct tool *t, const struct local_node *node, const char *addresses);
 /* Appends the node's last log lines, at most `max` bytes, from its log file or from the journal. */
 void local_node_read_log(struct tool *t, const struct local_node *node, size_t max, struct bytes *out);

@@ -4,6 +4,7 @@
 
 enum { REGISTRY_PORT = 8081 }; /* where clients expect a schema registry */
 
-/* Returns a socket, or -1 if something listens on the port. Until it listens itself, the socket keeps no node from the port. */
+/* Returns a socket that is bound to the port, or -1 if something already listens on the port. As long as the
+ * socket doesn't listen, a node can still bind the same port. */
 int bind_port(int port);
 bool are_ports_free(int first, int end);

@@ -12,10 +12,11 @@
 
 struct declared_topic {
     const char *name;
-    int partitions; /* 0: the cluster's default */
-    int replicas;   /* 0: the cluster's default */
+    int partitions; /* 0 for the cluster's default */
+    int replicas;   /* 0 for the cluster's default */
     struct properties settings;
-    bool lists_inherited; /* from `topics --describe`, which lists inherited settings too */
+    /* The entry is from the output of `topics --describe`, so `settings` also has inherited settings. */
+    bool lists_inherited;
 };
 
 struct declared {
@@ -23,7 +24,7 @@ struct declared {
     int n;
 };
 
-/* The topics and settings that the cluster currently has. */
+/* A setting that a topic in the cluster currently has. `struct present_topic` is such a topic. */
 struct present_setting {
     const char *name, *value;
     bool own; /* set for this topic, not inherited from the broker or the default */
@@ -40,8 +41,10 @@ struct difference {
     const char *topic;
     const struct declared_topic *declared; /* for TOPIC_CREATE and TOPIC_GROW */
     const char *name;                      /* the setting, for SETTING_SET and SETTING_UNSET */
-    const char *from, *to;                 /* the old and the new value as text; NULL: none */
-    bool may_delete_records;               /* the new value of the setting keeps less, or isn't known */
+    /* The old and the new value as text; NULL where there is no value. */
+    const char *from, *to;
+    /* The setting's new value retains fewer records than the old value, or isn't known. */
+    bool may_delete_records;
 };
 
 struct differences {
@@ -51,10 +54,12 @@ struct differences {
 };
 
 bool declared_parse(struct arena *a, struct slice json, struct declared *out, const char **why);
-/* Writes the file that declares these topics, with one setting on a line. It has nothing that changes by itself, such as leaders. */
+/* Writes a file that declares these topics, with each setting on its own line. The file has nothing that
+ * changes by itself, such as leaders. */
 void declared_write(const struct present_topic *have, int n, struct bytes *out);
-/* `have` is sorted by name. NULL: it has no such topic. */
+/* Finds a topic in `have`, which must be sorted by name. Returns NULL if there is no such topic. */
 struct present_topic *present_topic_find(const struct present_topic *have, int n, const char *name);
-/* `have` is sorted by name. prune: delete the topics that the file doesn't name. */
+/* Returns the changes that turn the cluster's topics `have`, sorted by name, into the declared topics `want`.
+ * With `prune`, topics that aren't declared are deleted. */
 struct differences differences_find(struct arena *a, const struct declared *want,
                                     const struct present_topic *have, int n, bool prune);

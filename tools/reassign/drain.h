@@ -1,10 +1,11 @@
-/* Empties brokers, for `weir drain` and `weir cluster resize`. If the balancer is on, it moves the replicas, and the command watches.
- * Otherwise, or with --throttle, the command starts all moves itself. It also does if they cost a partition a rack, which the
- * balancer never accepts.
+/* Moves all replicas off some brokers, for `weir drain` and `weir cluster resize`. If the cluster's balancer
+ * is on, the balancer moves the replicas, and the command only watches. The command starts all moves itself
+ * in three cases: the balancer is off, --throttle is given, or the moves leave some partition in fewer racks,
+ * which the balancer never accepts.
  *
- * Loop:   the main thread, with a session.
+ * Loop:   the main thread, in a session with the cluster.
  * Memory: `brokers` must not come from the arena of the session, which drain_until_empty() resets.
- * Errors: false means that an error was reported. */
+ * Errors: a function that returns false has printed an error. */
 #pragma once
 #include "tools/reassign/moves.h"
 
@@ -14,6 +15,8 @@
 /* clang-format on */
 
 int drain_count_replicas(const struct view *v, struct ids brokers);
-/* The caller has marked the brokers as leaving, if the cluster has a balancer. If another command removes a mark, it fails
- * and ends the time of `w`. */
+/* Has all replicas moved off the brokers, and waits until that is done. If the cluster has a balancer, the
+ * caller must have marked the brokers as leaving. If another command removes such a mark meanwhile, the
+ * function fails, and makes the deadline of `w` expire. `costs_racks` says that the moves leave some
+ * partition in fewer racks. */
 bool drain_until_empty(struct tool *t, struct ids brokers, bool costs_racks, struct waiting *w);

@@ -5,12 +5,14 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-/* Starts argv[0] in a session of its own, so that it outlives this process. Its output is appended to the file `output`.
- * `mark` is one of the arguments, and a file that belongs to this process alone (base/system/system.h).
- * Returns 0 or an errno. On return, process_get_state() finds the process unless it has ended. */
+/* Starts argv[0] in a session of its own, so that the new process outlives this process. Its output is
+ * appended to the file `output`. `mark` identifies the new process later: it must be one of the arguments,
+ * and the path of a file that belongs to that process alone (base/system/system.h).
+ * Returns 0 or an errno. After the return, process_get_state() finds the process unless it has ended. */
 int process_start(char *const *argv, const char *mark, const char *output, pid_t *out);
-/* Runs argv[0] and waits for it. Its output is appended to the file `output`; NULL: it runs on this terminal. Returns its exit code:
- * PROCESS_NOT_RUN if it can't be run; from 128 on, a signal ended it. */
+/* process_run() runs argv[0], waits for it, and returns its exit code. The code is PROCESS_NOT_RUN if the
+ * program can't be run, and 128 or more if a signal has ended it. The program's output is appended to the
+ * file `output`, or goes to this terminal if `output` is NULL. */
 enum { PROCESS_NOT_RUN = 127 };
 int process_run(char *const *argv, const char *output);
 /* Runs the command in a shell on this terminal. */
@@ -18,9 +20,10 @@ int process_run_shell(const char *command);
 /* Starts this program again, with `fds` as its stdin, stdout and stderr. On Linux, the kernel kills the child when this process ends in
  * any way. Returns 0 or an errno. */
 int process_start_self(char *const *argv, const int fds[3], pid_t *out);
-int process_wait(pid_t pid); /* returns a child's exit code, as process_run() does */
+int process_wait(pid_t pid); /* Waits for a child, and returns its exit code as process_run() does. */
 
-/* The kernel may have reused the pid, so a process that wasn't started with this mark counts as PROCESS_GONE. */
+/* Returns the state of a process that process_start() has started. The kernel may have reused the pid, so a
+ * process that wasn't started with the argument `mark` counts as PROCESS_GONE. */
 enum process_state process_get_state(pid_t pid, const char *mark);
 bool process_signal(pid_t pid, int signal);
-void process_sleep(int ms); /* sleeps */
+void process_sleep(int ms);

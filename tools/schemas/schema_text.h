@@ -1,5 +1,6 @@
-/* A schema as lines for a person, and the differences between two such texts.
- * Loop: any. Pure. Memory: from the arena; the lines of a difference point into its texts. */
+/* Formats a schema as lines for a person to read, and computes the differences between two such texts.
+ * Loop: any; this module does no I/O.
+ * Memory: from the arena. The lines of a diff point into the two texts. */
 #pragma once
 #include "schema/schema.h"
 
@@ -13,6 +14,7 @@ struct diff_lines {
     });
 };
 
-/* Returns all lines of both texts. A comma at the end of a line is no change. The changes are as few as possible, unless the first
- * and the last one are thousands of lines apart. */
+/* Returns a diff that has all lines of both texts. Lines that differ only by a comma at the end count as
+ * equal. The diff has as few changes as possible, unless the first and the last change are thousands of lines
+ * apart. */
 struct diff_lines schema_text_diff(struct arena *a, struct slice from, struct slice to);

@@ -1,4 +1,5 @@
-/* Fetches schemas from a registry, posts them, and parses them with all that they refer to.
+/* Fetches schemas from a registry, posts schemas to it, and parses a schema together with all schemas that it
+ * refers to.
  * Loop, memory and errors: as in registry_client.h. */
 #pragma once
 #include "schema/schema.h"
@@ -16,7 +17,7 @@ struct schema_reference {
     struct version_name target;
 };
 
-/* What isn't known is 0 or NULL. */
+/* One version of a subject's schema. A field that isn't known is 0 or NULL. */
 struct schema_version {
     struct version_name name;
     int64_t id;
@@ -34,28 +35,34 @@ struct listed_versions {
     });
 };
 
-struct version_name version_name_parse(struct arena *a, const char *text); /* SUBJECT or SUBJECT:VERSION */
+/* Parses SUBJECT or SUBJECT:VERSION. */
+struct version_name version_name_parse(struct arena *a, const char *text);
 const char *version_path(struct arena *a, struct version_name name);
 
-/* Returns an array of strings. */
+/* Returns the names of the registry's subjects, as a JSON array of strings. */
 const struct doc *subjects_fetch(struct registry_client *r, struct arena *a, bool with_deleted);
 bool versions_fetch(struct registry_client *r, struct arena *a, const char *subject, bool with_deleted,
                     struct listed_versions *out);
-/* A number also finds a soft-deleted version. */
+/* Fetches one version of a subject. An explicit version number also finds a soft-deleted version, but
+ * LATEST_VERSION doesn't. */
 bool version_fetch(struct registry_client *r, struct arena *a, struct version_name name,
                    struct schema_version *out);
 bool version_fetch_by_id(struct registry_client *r, struct arena *a, int64_t id, struct schema_version *out);
 bool version_find_id(struct registry_client *r, struct arena *a, struct uuid guid, int64_t *id);
-/* its metadata and rules; may be empty */
+/* Returns the version's metadata and rules (its data contract) as text, which may be empty. */
 struct slice version_contract_text(struct arena *a, const struct schema_version *v);
-/* Only Confluent's serializers run rules. A record that has skipped them may be invalid, or have a secret in the clear. */
+/* Returns true if the version has rules, which only Confluent's serializers run. A record that is written
+ * without running the rules may be invalid, or have a secret in clear text. */
 bool version_has_rules(struct arena *a, const struct schema_version *v);
-/* Includes the id, the GUID and the version's number, if `v` has an id. */
+/* Posts the schema `v` to `path`, and returns the response. If `v` has an id, the request also includes the
+ * id, the GUID and the version number. */
 const struct doc *version_post(struct registry_client *r, struct arena *a, const char *path,
                                const struct schema_version *v);
 
-/* Its limit on memory applies to what it adds to `a`. */
+/* Returns the limits for work on a schema (schema/work.h). The limit on memory applies to what the work adds
+ * to the arena `a`. */
 struct schema_work version_work_begin(struct registry_client *r, struct arena *a);
-/* Sends requests only if `v` has references. STATUS_INVALID: a schema is invalid. */
+/* Parses a schema, and fetches the schemas that it refers to. Sends no request if `v` has no references. If a
+ * schema is invalid, r->status is STATUS_INVALID. */
 const struct schema *version_parse(struct registry_client *r, struct arena *a,
                                    const struct schema_version *v);

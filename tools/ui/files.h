@@ -1,4 +1,5 @@
-/* The files of the page: those of files.def, and those that it shares with the brokers' status page. */
+/* Serves the static files of `weir ui`'s web page: those that files.def lists, and those that the page shares
+ * with the brokers' status page. */
 #pragma once
 
 struct http_request;

@@ -1,10 +1,13 @@
-/* Decides what a request to `weir ui` gets. README.md lists the requests.
+/* Routes the HTTP requests to `weir ui`: each request gets a static file, the output of one of weir's
+ * commands, or a refusal. README.md lists the requests. The *secret* is the random token in the address that
+ * `weir ui` prints.
  *
- * Always: 1. Without the secret, a request gets a file of the page or a refusal.
- *         2. A command comes from a fixed table. A parameter becomes only the value of a flag, as in --group=NAME.
+ * Always: 1. Without the secret, a request gets only a static file of the page, or a refusal.
+ *         2. The command to run comes from a fixed table. A request's parameter only ever becomes the value
+ *            of a flag, as in --group=NAME.
  *         3. With `read_only`, no command changes the cluster.
- *         4. Only a request with the secret keeps a connection busy. So other users of the machine can neither use up the connections nor
- *            end a command. */
+ *         4. Only a request with the secret can keep a connection busy. So other users of the machine can
+ *            neither use up the connections nor end a command. */
 #pragma once
 #include "net/http/server.h"
 
@@ -16,13 +19,16 @@ struct ui_options {
     const char *host; /* the IP address that the server listens on */
     const char *secret;
     const char *bootstrap;
-    const char *command_config; /* a path; NULL: none */
-    const char *registry;       /* a URL; NULL: the commands find it */
-    const char *sql_server;     /* the URL of a `weir sql server`; NULL: statements run locally */
-    const char *service_id;     /* counts only without `sql_server`; NULL: the default */
+    const char *command_config; /* the path for --command-config; may be NULL */
+    /* The schema registry's URL; if NULL, the commands find the registry themselves. */
+    const char *registry;
+    const char *sql_server; /* the URL of a `weir sql server`; if NULL, statements run locally */
+    const char *service_id; /* is used only without `sql_server`; NULL for the default */
     bool read_only;
-    int (*count_commands)(struct ui_options *options); /* including those whose requests are still arriving */
-    void (*run_command)(struct http_request *r, char *const *argv); /* responds */
+    /* Counts the running commands, including those whose requests are still arriving. */
+    int (*count_commands)(struct ui_options *options);
+    /* Runs the command, and responds to the request. */
+    void (*run_command)(struct http_request *r, char *const *argv);
 };
 
-struct http_options ui_http_options(struct ui_options *options); /* borrows `options` */
+struct http_options ui_http_options(struct ui_options *options); /* `options` must outlive the HTTP server */

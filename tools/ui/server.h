@@ -5,7 +5,8 @@
 #include "tools/ui/routes.h"
 
 struct ui_server;
-/* Port 0 is replaced by a free one. The server is in the tool's arena. It sets the callbacks of its copy of `options`. */
+/* Starts the HTTP server at the address `at`. A port of 0 in `at` is replaced by a free port. The server is
+ * allocated in the tool's arena. It copies `options`, and sets the callbacks in that copy itself. */
 enum err ui_server_start(struct tool *t, const struct ui_options *options, struct addr *at,
                          struct ui_server **out);
 /* Returns after SIGINT or SIGTERM, when the server has stopped and all commands have ended. */

@@ -1,4 +1,4 @@
-/* The line editor of the metadata shell. Unlike console.h, it needs no librdkafka. */
+/* Runs `weir metadata shell` with a line editor. Unlike console.h, this header needs no librdkafka. */
 #pragma once
 
 /* Runs the command with these arguments. Returns the exit code. */

@@ -1,53 +1,70 @@
-/* sql/common/cluster.h on librdkafka. */
+/* The implementation of sql/common/cluster.h, the SQL engine's interface to a Kafka cluster, on
+ * librdkafka. */
 #pragma once
 #include "base/system/system.h"
 #include "sql/common/cluster.h"
 #include "tools/console/program/console.h"
 
-/* Call it after console_conf_end(), in place of console_create_client(). It doesn't connect: the first call that needs a broker does,
- * and fails with a retriable error if there is none. NULL after console_fail(). */
+/* Creates the SQL engine's handle of the cluster. Call it after console_conf_end(), in place of
+ * console_create_client(). The function doesn't connect: the first call that needs a broker connects, and
+ * fails with a retriable error if no broker responds. Returns NULL after console_fail(). */
 struct sql_cluster *sql_cluster_open(struct console *console);
-void sql_cluster_close(struct sql_cluster *c); /* after its readers and writers; NULL is fine */
+/* Close the handle's readers and writers first. `c` may be NULL. */
+void sql_cluster_close(struct sql_cluster *c);
 
-/* ---- for readers and writers ---- */
+/* ---- for the files that implement readers and writers ---- */
 
 struct sql_cluster {
-    struct console *console; /* its client sends metadata and admin requests */
+    struct console *console; /* the console's librdkafka client sends the metadata and admin requests */
     rd_kafka_conf_t *conf;
-    struct sql_idle_writers *idle_writers; /* shared with all forks */
-    struct bytes brokers;                  /* their addresses in the latest metadata, with commas and a NUL */
-    uint32_t id_failures;                  /* chooses the broker that is asked for the ids of topics */
-    int64_t timeout_us;                    /* how long a statement waits for an unavailable broker */
-    struct system_wakeup arrivals;         /* librdkafka sends it when a reader's queue is no longer empty */
-    bool is_fork; /* it shares `conf` and the console's client and heap, and changes nothing in the console */
+    struct sql_idle_writers *idle_writers; /* shared with all handles from sql_cluster_fork() */
+    /* The brokers' addresses in the latest metadata, separated by commas, and ending with a NUL. */
+    struct bytes brokers;
+    /* Counts failed requests for topic ids, so that the next request goes to another broker. */
+    uint32_t id_failures;
+    int64_t timeout_us; /* how long a statement waits for an unavailable broker */
+    /* Librdkafka signals this when a reader's queue is no longer empty. */
+    struct system_wakeup arrivals;
+    /* The handle is from sql_cluster_fork(): it shares `conf` and the console's client and heap, and changes
+     * nothing in the console. */
+    bool is_fork;
     atomic_bool is_interrupted;
-    rd_kafka_t *group_client;         /* NULL: not needed yet */
-    struct sql_schema_cache *schemas; /* NULL: it has none yet */
-    char *payer, *payer_header; /* of sql_cluster_work_for(): a user's name, and a line of HTTP. NULL: none */
-    struct sql_waits *waits;    /* shared with all forks */
+    rd_kafka_t *group_client;         /* NULL until it is first needed */
+    struct sql_schema_cache *schemas; /* NULL until a schema is first cached */
+    /* The user of sql_cluster_work_for(), as a name and as an HTTP header; NULL if the server itself is
+     * charged. */
+    char *payer, *payer_header;
+    /* How long each user is throttled by its quota; shared with all handles from sql_cluster_fork(). */
+    struct sql_waits *waits;
 };
 void sql_cluster_drop_schemas(struct sql_cluster *c);
 
 /* Returns a copy of the user's settings, for a client that prints nothing and creates no topic. */
 rd_kafka_conf_t *sql_cluster_copy_conf(struct sql_cluster *c);
-/* The same, for a client whose requests the handle's payer pays for. */
+/* Like sql_cluster_copy_conf(), for a client whose requests are charged to the user of
+ * sql_cluster_work_for(). */
 rd_kafka_conf_t *sql_cluster_copy_payers_conf(struct sql_cluster *c);
 struct sql_waits *sql_waits_new(struct heap *heap, uint64_t seed);
 void sql_waits_drop(struct sql_waits *all);
-void sql_waits_add(struct sql_waits *all, const char *payer, int wait_ms); /* on any thread */
+/* Notes that the user `payer` must write nothing for `wait_ms`. Any thread may call this function. */
+void sql_waits_add(struct sql_waits *all, const char *payer, int wait_ms);
 /* Sets one of librdkafka's own settings to a value that is known to be valid. */
 void sql_conf_set(rd_kafka_conf_t *conf, const char *name, const char *value);
-/* Fails with the text, a colon and what `err` means. The error is retriable if `err` says that the cluster is unavailable. */
+/* Fills `e` with the formatted text, a colon, and the meaning of `err`. The error is retriable if `err` says
+ * that the cluster is unavailable. */
 bool sql_fail_kafka(struct sql_error *e, rd_kafka_resp_err_t err, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-/* Fails with "can't", the action, the name and the reason. The error is retriable unless it is known to last. `text` is the broker's, or NULL. */
+/* Fills `e` with a message made of "can't", `action`, `name` and the reason. The error is retriable unless
+ * `err` is known to be permanent. `text` is the broker's error message, or NULL. */
 bool sql_fail_request(struct sql_cluster *c, struct sql_error *e, const char *action, const char *name,
                       rd_kafka_resp_err_t err, const char *text);
-int sql_attempt_ms(int64_t began_us); /* the timeout of the next attempt */
-/* Call it after an attempt has failed with `e`. It backs off, and may replace the error. */
+/* Returns the timeout for the next attempt of a request that began at `began_us`. */
+int sql_attempt_ms(int64_t began_us);
+/* Call it after an attempt has failed with `e`. Waits for the back-off, and returns true if the caller should
+ * try again. May replace `e`, for example after an interruption. */
 bool sql_should_retry(struct sql_cluster *c, int64_t began_us, struct sql_error *e);
 struct sql_idle_writers *sql_idle_writers_new(struct heap *heap);
 void sql_idle_writers_drop(struct sql_idle_writers *idle);
 void sql_close_group_client(struct sql_cluster *c);
 bool sql_is_denial(rd_kafka_resp_err_t err);
-bool sql_is_unknown_partition(rd_kafka_resp_err_t err); /* or an unknown topic */
+bool sql_is_unknown_partition(rd_kafka_resp_err_t err); /* also true for an unknown topic */

@@ -1,4 +1,5 @@
-/* Runs statements for `weir sql`, and shows what they give: results on stdout; progress, notices and errors on stderr. */
+/* Runs statements for `weir sql`, and prints their results on stdout, and progress, notices and errors on
+ * stderr. */
 #pragma once
 #include "sql/client/client.h"
 #include "sql/engine.h"
@@ -8,28 +9,32 @@
 struct sql_shell {
     struct console *console;
     struct sql_engine *engine;
-    struct sql_client *client; /* with --server, in place of the engine */
+    struct sql_client *client; /* with --server, this client runs the statements in place of `engine` */
     bool is_for_flink;
     enum sql_format format;
     bool at_prompt;
 };
 
-/* Runs statements on the engine or the server, and shows nothing. */
+/* Runs statements on the local engine or on the remote server. Results go to `output`; the function itself
+ * prints nothing. */
 bool sql_shell_execute(struct sql_shell *shell, struct slice text, struct sql_output *output,
                        struct sql_error *e);
 
-/* These return an exit code. An interruption is the normal end of continuous and persistent queries, and a failure of all others.
- * For a file, the code is EXIT_AGAIN if a later try may succeed. */
+/* These two functions run statements, print the results, and return an exit code. An interruption is the
+ * normal end of a push query or a persistent query, and a failure for all other statements. For a file, the
+ * code is EXIT_AGAIN if a later try may succeed. */
 int sql_shell_run(struct sql_shell *shell, struct slice text);
-int sql_shell_run_file(struct sql_shell *shell, const char *path); /* NULL: stdin */
+int sql_shell_run_file(struct sql_shell *shell, const char *path); /* a NULL `path` means stdin */
 
-/* The same. */
+/* Reads a file of statements into the arena. A NULL `path` means stdin. */
 bool sql_read_script(struct arena *a, const char *path, struct slice *out, struct sql_error *e);
 
-/* By the flags. False after console_usage(). */
+/* Sets *format to the output format that the flags ask for. Returns false after console_usage(). */
 bool sql_choose_format(struct console *c, enum sql_format *format);
-/* Returns a path in the directory that systemd gives a service, or else in the user's. NULL: there is neither. */
+/* Returns the path of the file `name` in the state directory that systemd gives a service, or else in the
+ * user's state directory. Returns NULL if there is neither directory. */
 const char *sql_state_path(struct arena *a, const char *name);
 
-/* Reads statements from the terminal until the user leaves. history_path NULL: the history isn't saved. */
+/* Reads and runs statements from the terminal until the user quits. If `history_path` is NULL, the history
+ * isn't saved. */
 void sql_prompt_run(struct sql_shell *shell, const char *history_path);

@@ -158,6 +158,8 @@ struct io *io_uv_new(void)
     sigset_t stop = stop_signals();
 
     configure_malloc();
+    /* libcurl would write the secrets of its TLS connections to that file, and has no option against it. */
+    ASSERT(unsetenv("SSLKEYLOGFILE") == 0);
     ASSERT(signal(SIGPIPE, SIG_IGN) != SIG_ERR); /* sendfile() has no MSG_NOSIGNAL */
     ASSERT(pthread_sigmask(SIG_BLOCK, &stop, NULL) == 0);
 

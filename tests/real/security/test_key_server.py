@@ -115,3 +115,13 @@ def test_the_ssl_options_of_the_login_module_apply(tmp_path, host, options, work
     url = serve(lambda: [OK + b"Content-Length: %d\r\n\r\n" % len(keys), keys], tls)
     options = options.format(trust=f'ssl.truststore.location="{authority.file}"', key=f'ssl.keystore.location="{authority.issue("node")}"')
     assert (RECEIVED in first_result(node_for(tmp_path, url, options))) == works
+
+
+def test_no_tls_secrets_are_written_to_sslkeylogfile(tmp_path, monkeypatch):
+    authority, keys = Authority(tmp_path / "authority"), Issuer(tmp_path / "issuer").keys.read_bytes()
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(authority.issue("server", hosts="DNS:localhost"))
+    url = serve(lambda: [OK + b"Content-Length: %d\r\n\r\n" % len(keys), keys], tls)
+    monkeypatch.setenv("SSLKEYLOGFILE", str(tmp_path / "secrets"))
+    assert RECEIVED in first_result(node_for(tmp_path, url, f'ssl.truststore.location="{authority.file}"'))
+    assert not (tmp_path / "secrets").exists()

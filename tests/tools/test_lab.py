@@ -165,6 +165,12 @@ def test_roll_restarts_one_of_two_voters_only_on_request(tmp_path):
     assert "`false` exited" in lab.weir("roll --exec false --allow-unavailable", code=1).stderr
 
 
+def test_roll_warns_before_it_restarts_the_only_voter(node):
+    assert "node 1 is the only voter" in node.weir("roll --dry-run").stderr
+    assert "node 1 is the only voter" in node.weir("roll --exec false --allow-unavailable", code=1).stderr
+    assert node.weir("roll --check").stderr == ""
+
+
 def test_roll_refuses_a_command_that_is_the_same_for_two_nodes(lab):
     assert "would be the same for nodes" in lab.weir("roll --allow-unavailable", "--exec", "false {host}", code=1).stderr
     assert "`false 127.0.0.1` exited" in lab.weir("roll --allow-unavailable --nodes 1", "--exec", "false {host}", code=1).stderr

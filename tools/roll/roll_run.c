@@ -254,6 +254,18 @@ static void unavailable_print(struct run *r)
     rows_end(rows);
 }
 
+/* Such a restart isn't refused, because the quorum has no other voter to wait for. */
+static void warn_of_only_voter(struct run *r)
+{
+    const struct view *v = &r->view;
+
+    if (v->n_voters == 1 && ids_has((struct ids){r->roll.left, r->roll.n_left}, v->voters[0].id))
+        tool_warn(r->t,
+                  "node %d is the only voter: while it restarts, no partition can get a new leader, and no "
+                  "topic can be created",
+                  v->voters[0].id);
+}
+
 /* Prints the order of the nodes and the topics that would be unavailable. */
 static void plan_print(struct run *r)
 {
@@ -439,6 +451,8 @@ void roll_run(struct tool *t, const struct roll_options *o)
         return;
     if (!wait_for_first_view(&r) || !nodes_choose(&r) || !check_commands_differ(&r))
         return;
+    if (!o->checks)
+        warn_of_only_voter(&r);
     if (o->checks) {
         check_nodes_are_up(&r);
     } else if (o->dry_run) {

@@ -85,21 +85,41 @@ static void print_log_summary(struct tool *t, const struct recovery *r, const ch
                 r->committed, r->end - 1, r->end);
 }
 
-static void print_next_steps(struct tool *t, const struct recovery *r, int32_t node)
+static void print_next_steps(struct tool *t, const struct config *c, const struct recovery *r, int32_t node)
 {
-    rows_printf(
-        &t->rows,
-        "Recovered: node %d is the only voter now, in epoch %d; kraft.version is 1.\nNext:\n  1. Never start "
-        "another former voter with its old "
-        "disk: two of them would continue the old metadata.\n  2. In the settings of all nodes, set "
-        "controller.quorum.bootstrap.servers to this controller, and remove\n     "
-        "controller.quorum.voters.\n  3. Start this node, and check the cluster: weir metadata stats, weir "
-        "topics --describe.\n  4. Empty the metadata directories of the other controllers, format them with "
-        "the same cluster id and\n     --no-initial-controllers, and start them. Then run on each: weir "
-        "metadata-quorum add-controller\n     --command-config server.properties\n  5. If a broker says that "
-        "its copy of the metadata belongs to another history, it has changes that this node\n     lacks: "
-        "delete __cluster_metadata-0 in its metadata directory, and start it again.\n",
-        node, r->epoch);
+    const bool nodes_join_by_themselves =
+        config_list(c, C_cluster_nodes).n > 0 || *config_str(c, C_cluster_pods);
+
+    rows_printf(&t->rows,
+                "Recovered: node %d is the only voter now, in epoch %d; kraft.version is 1.\nNext:\n"
+                "  1. Never start another former voter with its old disk: two of them would continue the old "
+                "metadata.\n",
+                node, r->epoch);
+    if (nodes_join_by_themselves)
+        rows_printf(&t->rows,
+                    "  2. Leave the settings of all nodes as they are.\n"
+                    "  3. Start this node, and check the cluster: weir status.\n"
+                    "  4. Start the other former voters with empty disks. They become voters again by "
+                    "themselves.\n%s",
+                    config_bool(c, C_secure) && !*config_str(c, C_cluster_pods)
+                        ? "     Before that, copy authority.pem from this node's data directory to theirs.\n"
+                        : "");
+    else
+        rows_printf(
+            &t->rows,
+            "  2. In the settings of all nodes, set controller.quorum.bootstrap.servers to this controller, "
+            "and remove\n"
+            "     controller.quorum.voters.\n"
+            "  3. Start this node, and check the cluster: weir metadata stats, weir topics --describe.\n"
+            "  4. Empty the metadata directories of the other controllers, format them with the same cluster "
+            "id and\n"
+            "     --no-initial-controllers, and start them. Then run on each: weir metadata-quorum "
+            "add-controller\n"
+            "     --command-config server.properties\n");
+    rows_printf(&t->rows,
+                "  5. If a broker says that its copy of the metadata belongs to another history, it has "
+                "changes that this node\n"
+                "     lacks: delete __cluster_metadata-0 in its metadata directory, and start it again.\n");
 }
 
 /* ---- a log that has lost its last records ---- */
@@ -216,7 +236,7 @@ static void recover_locked(struct tool *t, const struct config *c, const struct 
     }
     print_log_summary(t, &r, settings->dir, settings->node_id);
     if (write)
-        print_next_steps(t, &r, settings->node_id);
+        print_next_steps(t, c, &r, settings->node_id);
     else
         rows_printf(
             &t->rows,

@@ -129,7 +129,8 @@ def test_last_voter_is_recovered(cluster):
     cluster.kill()
     preview = weir(*recover).stdout
     assert "Nothing was written" in preview and "Lost: " in preview
-    assert "is the only voter" in weir(*recover, "--give-up-the-other-voters").stdout
+    steps = weir(*recover, "--give-up-the-other-voters").stdout
+    assert "is the only voter" in steps and "add-controller" in steps
 
     survivor.start()
     assert "before" in topic_names(survivor)

@@ -129,7 +129,8 @@ def test_two_empty_volumes_do_not_outvote_the_third(tmp_path):
     for pod in emptied:
         pod.wait_for_output("waits for 127.0.0.1")
     (tmp_path / "server.properties").write_text("\n".join([*survivor.settings, f"log.dirs={survivor.data}"]))
-    weir("quorum", "recover", "--config", tmp_path / "server.properties", "--give-up-the-other-voters")
+    steps = weir("quorum", "recover", "--config", tmp_path / "server.properties", "--give-up-the-other-voters").stdout
+    assert "become voters again by themselves" in steps and "add-controller" not in steps
     survivor.start()
     wait_for_votes([pod.wait_ready() for pod in pods])
     clients.wait_in_sync(survivor, "kept")

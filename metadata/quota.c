@@ -1,5 +1,6 @@
 #include "metadata/quota.h"
 #include "base/containers/map.h"
+#include "base/text/ip.h"
 #include <math.h>
 
 bool quota_of_client(const struct image *i, const struct quota_client *c, const char *name,
@@ -32,11 +33,32 @@ bool quota_of_client(const struct image *i, const struct quota_client *c, const 
     return false;
 }
 
+/* Kafka's controllers store an address as the operator has written it, such as "2001:db8::1". The quotas of addresses come first in an
+ * image, because they name no user and no client id. */
+static const struct image_quota *find_other_ipv6_notation(const struct image *i, struct slice ip,
+                                                          const char *name)
+{
+    struct image_quotas all = image_quotas_all(i);
+    uint8_t wanted[IP_BYTES], stored[IP_BYTES];
+    const struct image_quota *q;
+
+    if (!ip_parse(ip, wanted) || ip_is_v4(wanted))
+        return NULL;
+    while ((q = image_quotas_next(&all)) && q->quota.of[QUOTA_USER].how == QUOTA_ANY &&
+           q->quota.of[QUOTA_CLIENT].how == QUOTA_ANY)
+        if (q->quota.of[QUOTA_IP].how == QUOTA_NAMED && slice_eq(q->quota.name, SLICE(name)) &&
+            ip_parse(q->quota.of[QUOTA_IP].name, stored) && memcmp(stored, wanted, IP_BYTES) == 0)
+            return q;
+    return NULL;
+}
+
 bool quota_of_ip(const struct image *i, struct slice ip, const char *name, struct quota_limit *out)
 {
     struct quota_part of[QUOTA_ENTITIES] = {[QUOTA_IP] = {.how = QUOTA_NAMED, .name = ip}};
     const struct image_quota *q = i->quotas.count > 0 ? image_quota(i, of, SLICE(name)) : NULL;
 
+    if (!q)
+        q = find_other_ipv6_notation(i, ip, name);
     of[QUOTA_IP] = (struct quota_part){.how = QUOTA_DEFAULT};
     if (!q && i->quotas.count > 0)
         q = image_quota(i, of, SLICE(name));

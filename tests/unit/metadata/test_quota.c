@@ -50,6 +50,31 @@ TEST(quota, precedence_is_as_in_kafka)
     heap_drop(h);
 }
 
+/* A quota that Kafka's controllers have stored applies to its IPv6 address, however the address was written. */
+TEST(quota, ipv6_address_matches_in_any_notation)
+{
+    const struct quota_part addresses[] = {
+        {.how = QUOTA_DEFAULT}, {QUOTA_NAMED, SLICE("host")}, {QUOTA_NAMED, SLICE("2001:DB8::01")}};
+    struct heap *h = heap_new(true);
+    struct quota_limit limit;
+    struct free_list g;
+    struct image *i;
+
+    free_list_init(&g, h);
+    i = image_new(&g);
+    set(i, &g, "u", NULL, 9);
+    set(i, &g, NULL, "c", 9);
+    for (int n = 0; n < 3; n++)
+        image_replay(
+            i, &g,
+            &(struct meta_record){
+                .type = RECORD_QUOTA,
+                .quota = {.of[QUOTA_IP] = addresses[n], .name = SLICE(QUOTA_CONNECTS), .value = n + 1}});
+    CHECK(quota_of_ip(i, SLICE("2001:db8:0:0:0:0:0:1"), QUOTA_CONNECTS, &limit) && limit.per_second == 3);
+    CHECK(quota_of_ip(i, SLICE("2001:db8:0:0:0:0:0:2"), QUOTA_CONNECTS, &limit) && limit.per_second == 1);
+    heap_drop(h);
+}
+
 static const struct {
     double used, per_second;
     int64_t elapsed_ms;

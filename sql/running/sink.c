@@ -23,14 +23,22 @@ const char *sql_sink_check_retention(struct arena *a, const struct sql_source *s
 {
     const long long needed_ms = sql_window_lifetime_ms(sink, select);
 
-    if (get_limit(settings, "retention.ms", INT64_MAX) >= needed_ms ||
-        !strstr(properties_get(settings, "cleanup.policy") ?: "delete", "delete"))
+    if (needed_ms <= 0 || !strstr(properties_get(settings, "cleanup.policy") ?: "delete", "delete"))
+        return NULL;
+    if (get_limit(settings, "retention.bytes", INT64_MAX) < INT64_MAX)
+        return arena_printf(
+            a,
+            "the topic %s can delete results while their windows are open, because it has retention.bytes; "
+            "run `weir configs --alter --topic %s --add-config retention.bytes=-1`",
+            sink->topic, sink->topic);
+    if (get_limit(settings, "retention.ms", INT64_MAX) >= needed_ms)
         return NULL;
     return arena_printf(
         a,
         "the topic %s deletes results while their windows are open, because its retention is shorter than a "
         "window's "
-        "size plus its grace period; run `weir configs --alter --topic %s --add-config retention.ms=%lld`",
+        "size plus its grace period; run `weir configs --alter --topic %s --add-config retention.ms=%lld`, "
+        "or shorten the GRACE PERIOD",
         sink->topic, sink->topic, needed_ms);
 }
 

@@ -335,7 +335,7 @@ static bool check_old_topic(struct sql_run *r, const struct sql_source *sink)
     const char *warning = sql_sink_check_retention(r->arena, sink, r->statement->query, &settings);
 
     if (warning)
-        return sql_fail_at_name(r, "%s, or shorten the GRACE PERIOD", warning);
+        return sql_fail_at_name(r, "%s", warning);
     if (ends.sum > 0)
         sql_notice(r, "the topic %s isn't new; its old records stay among the results", sink->topic);
     return true;

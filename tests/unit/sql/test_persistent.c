@@ -660,6 +660,26 @@ TEST(sql_persistent, short_retention_of_an_existing_topic_is_reported)
     world_drop(w);
 }
 
+/* No size is sure to hold all open windows. Results without windows may have a limited size. */
+TEST(sql_persistent, retention_bytes_is_refused_for_the_results_of_windows)
+{
+    static const char query[] =
+        "CREATE TABLE a AS SELECT shop, count(*) FROM orders WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY shop";
+    const struct property limited = {.name = "retention.bytes", .value = "1000000"};
+    struct world *w = world_new(1, 1);
+
+    memory_create_topic(w->cluster, "A", 2);
+    memory_create_topic(w->cluster, "B", 2);
+    *vector_add(&w->arena, &topic(w, "A")->settings) = limited;
+    *vector_add(&w->arena, &topic(w, "B")->settings) = limited;
+    CHECK_FAILS(w, query, "--topic A --add-config retention.bytes=-1");
+    topic(w, "A")->settings.v[0].value = "-1";
+    CHECK_STR(run(w, query), "");
+    CHECK_STR(run(w, "CREATE STREAM b AS SELECT * FROM orders"), "");
+    CHECK(!strstr((const char *)w->sql->notices.p ?: "", "retention.bytes"));
+    world_drop(w);
+}
+
 /* ---- several topics and partitions ---- */
 
 /* A query can read the results of those before it, and a join waits until they have built its table. */

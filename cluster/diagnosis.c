@@ -406,7 +406,21 @@ struct affected {
     bool has_other_replica;                         /* of a partition that waits, on a broker that runs */
     bool has_witness;                               /* such a replica was in sync last */
     VECTOR(const struct view_partition *) compared; /* the first few with reported logs */
+    const struct view_partition *throttled; /* the first with a replica on a broker that has a throttle */
 };
+
+static struct subjects throttled_brokers(struct examination *x, const struct view_partition *p)
+{
+    struct subjects s = {0};
+
+    for (const struct view_replica *r = p->v; r < p->v + p->n; r++) {
+        const struct view_broker *b = view_broker(x->view, r->broker);
+
+        if (b && b->throttles)
+            SUBJECT_PRINTF(x, &s, "%d", b->id);
+    }
+    return s;
+}
 
 static bool has_reported_log(const struct view_partition *p)
 {
@@ -442,6 +456,8 @@ static void affected_add(struct examination *x, struct affected *to, const struc
     if (to->n++ == 0 || !slice_eq(to->last_topic, p->topic))
         subject_add(&to->topics, p->topic);
     to->last_topic = p->topic;
+    if (!to->throttled && x->view->moving > 0 && p->leader >= 0 && throttled_brokers(x, p).n > 0)
+        to->throttled = p;
     if (p->leader < 0 && to->compared.n < NAMED_MAX && has_reported_log(p))
         *vector_add(x->arena, &to->compared) = p;
     for (int i = 0; i < p->n && p->n > 1; i++) /* a single replica waits for no other */
@@ -468,6 +484,12 @@ static void affected_report(struct examination *x, const struct affected *all)
     const char *brokers = subjects_with_noun(x->arena, "broker", &awaited);
     const struct values values = {all->n, subjects_with_noun(x->arena, "topic", &all->topics), brokers};
     add_finding(x, all->cause, all->problem, values)->topics = subjects_copy(x->arena, &all->topics);
+    if (all->throttled && all->cause == NO_FINDING) {
+        const struct subjects s = throttled_brokers(x, all->throttled);
+
+        add_advice(x, advised, FINDING_MAY_RAISE_THROTTLE,
+                   (struct values){.n = s.n, .names = subjects_text(x->arena, &s)});
+    }
     if (all->has_witness && x->view->controller >= 0 && x->view->controllers_program != PROGRAM_KAFKA)
         add_advice(x, advised, FINDING_MAY_WAIT_FOR_ELECTION, (struct values){0});
     if (all->has_other_replica && x->view->controller >= 0)

@@ -102,6 +102,12 @@ static void throttled_move(struct world *w)
     throttle_left(w);
     w->replicas[0].next = SLICE("/e");
 }
+static void throttled_move_delays_a_replica(struct world *w)
+{
+    throttle_left(w);
+    replica_out_of_sync(w);
+    w->view.moving = 1;
+}
 static void short_of_memory(struct world *w)
 {
     w->brokers[1].limits_reached = LIMIT_REQUEST_MEMORY;
@@ -300,6 +306,8 @@ static const struct {
     {throttle_left, VERDICT_WARNING, "is still set on broker 2",
      "--broker 2 --delete-config leader.replication.throttled.rate"},
     {throttled_move, VERDICT_OK, NULL, NULL},
+    {throttled_move_delays_a_replica, VERDICT_WARNING, "a replica that isn't in sync",
+     "the throttle of a move is set on broker 2"},
     {short_of_memory, VERDICT_WARNING, "had to wait for memory on broker 2", "queued.max.request.bytes"},
     {directory_full, VERDICT_CRITICAL, "1 log directory is full: /d of broker 2", "add space"},
     {directory_hangs, VERDICT_CRITICAL, "1 log directory hangs: /d of broker 2", "kernel's log"},

@@ -1,17 +1,29 @@
 #include "broker/monitor/certificates.h"
 #include "broker/peer/dial.h"
+#include "broker/request/http_port.h"
+#include "broker/request/listener_security.h"
 #include "broker/request/net.h"
 #include "net/client/client_security.h"
+
+void certificates_add(struct certificates *all, struct arena *arena, struct certificate_numbers row)
+{
+    for (int i = 0; i < all->rows.n; i++)
+        if (strcmp(all->rows.v[i].listener, row.listener) == 0)
+            return;
+    *vector_add(arena, &all->rows) = row;
+}
 
 static void add_listener(struct certificates *all, struct arena *arena, const char *listener,
                          const struct tls_context *tls)
 {
-    if (!tls || !listener)
-        return;
-    for (int i = 0; i < all->rows.n; i++)
-        if (strcmp(all->rows.v[i].listener, listener) == 0)
-            return;
-    *vector_add(arena, &all->rows) = (struct certificate_numbers){listener, tls_context_expiry(tls)};
+    if (tls && listener)
+        certificates_add(all, arena, (struct certificate_numbers){listener, tls_context_expiry(tls)});
+}
+
+void certificates_add_port(struct certificates *all, struct arena *arena, const struct http_port *port)
+{
+    if (port && port->security)
+        add_listener(all, arena, port->name, port->security->tls);
 }
 
 struct certificates certificates_collect(const struct node *node, struct arena *arena)

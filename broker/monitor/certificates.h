@@ -16,3 +16,9 @@ struct certificates {
 /* Returns a row for each TLS listener of the node, with the expiry of its certificates. The controller
  * listener gets a row even if this node only connects to it. Call it on the loop that accepts connections. */
 struct certificates certificates_collect(const struct node *node, struct arena *arena);
+
+/* Adds the row, unless its listener has one. */
+void certificates_add(struct certificates *all, struct arena *arena, struct certificate_numbers row);
+/* On the port's loop. Adds a row if the port has TLS. `port` may be NULL. */
+struct http_port;
+void certificates_add_port(struct certificates *all, struct arena *arena, const struct http_port *port);

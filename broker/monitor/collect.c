@@ -12,9 +12,12 @@
 #include "broker/data/storage/write_back.h"
 #include "broker/monitor/balancer_report.h"
 #include "broker/monitor/group_lag.h"
+#include "broker/monitor/monitor.h"
 #include "broker/monitor/node_report.h"
 #include "broker/monitor/system.h"
+#include "broker/request/http_port.h"
 #include "broker/request/net.h"
+#include "broker/services/registry/registry_port.h"
 #include "cluster/balancer_status.h"
 #include "cluster/findings.h"
 #include <stdio.h>
@@ -50,12 +53,14 @@ struct share {
     bool lacks_quorum, lacks_vote;
     struct health_summary health;
     struct slice balancer_report;
+    /* NULL: none. Only a port's own loop may read its certificate */
+    const struct http_port *metrics_port, *registry_port;
 
     /* filled in by a loop with connections */
     struct net_counts counts; /* without the topics */
     int64_t connections;
     VECTOR(struct topic_reads) reads;
-    struct certificates certificates; /* only by the acceptor's */
+    struct certificates certificates; /* only by the acceptor's, and by the registry's */
 
     /* filled in by a serving loop */
     VECTOR(struct partition_numbers) partitions;
@@ -125,6 +130,8 @@ static void collect_on_control_loop(struct msg *msg)
     s->lacks_quorum = control_lacks_quorum(n->control, s->loop);
     s->balancer_report = balancer_report(n, &s->arena);
     s->health = health_reports_summary(n->health, &s->arena);
+    s->metrics_port = monitor_http_port(n->monitor);
+    s->registry_port = registry_http_port(n->registry_port);
     loop_return(&s->msg);
 }
 
@@ -268,6 +275,8 @@ static void collect_on_net_loop(struct msg *msg)
     s->connections = net_connections(s->net->net);
     if (s->net->index == ACCEPTOR_LOOP)
         s->certificates = certificates_collect(s->of->node, &s->arena);
+    if (s->registry_port && s->registry_port->net == s->net)
+        certificates_add_port(&s->certificates, &s->arena, s->registry_port);
     collect_topic_reads(msg);
 }
 
@@ -540,14 +549,15 @@ static void merge_shares(struct collection *c)
         }
         merge_request_counts(c, s);
         merge_replicas(n, s);
-        if (s->certificates.rows.n > 0)
-            n->certificates = s->certificates;
+        for (int i = 0; i < s->certificates.rows.n; i++)
+            certificates_add(&n->certificates, &c->arena, s->certificates.rows.v[i]);
         if (s->owner && (!owner || s->scrub.completed_ms < n->scrub_completed_ms))
             n->scrub_completed_ms = s->scrub.completed_ms;
         owner = s->owner ? s : owner;
         control = s->n_nets ? s : control;
     }
     if (control) {
+        certificates_add_port(&n->certificates, &c->arena, control->metrics_port);
         n->quorum = control->quorum;
         n->balancer_report = control->balancer_report;
         n->balancer = balancer_status_decode(&c->arena, control->balancer_report);
@@ -718,6 +728,7 @@ static void request_loop_shares(struct share *control)
         struct share *s = share_new(c, net->loop, net->name);
         s->net = net;
         s->owner = net->serving;
+        s->registry_port = control->registry_port;
         share_request(s, collect_on_net_loop);
     }
     if (control->n_nets > FIRST_SERVING_LOOP && c->held && !c->of->finds_lag)

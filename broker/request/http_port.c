@@ -134,4 +134,5 @@ void http_port_drop(struct http_port *p)
     http_drop(p->http);
     http_logins_drop(p->logins);
     listener_security_unref(p->security);
+    p->security = NULL; /* the monitor may still ask for the certificate */
 }

@@ -1,7 +1,9 @@
 """TLS, logins and host names on metrics.listener. The client is curl."""
 import contextlib
+import re
 import socket
 import tarfile
+import time
 
 import pytest
 
@@ -109,6 +111,23 @@ def test_the_certificate_changes_without_a_restart(tmp_path):
     node.weir(*change, f"listener.name.metrics.ssl.keystore.location={tmp_path}/missing", code=1)
     node.weir(*change, f"listener.name.metrics.ssl.keystore.location={new.issue('node')}")
     until("it has the new certificate", lambda: status(node, "/metrics", ca=new.file) == 200)
+    node.stop()
+
+
+def test_the_expiry_of_the_http_ports_certificates_is_a_metric(tmp_path):
+    def days_left():
+        metrics = run("curl", "-s", "--noproxy", "*", "--cacert", authority.file, f"https://localhost:{node.metrics_port}/metrics").stdout
+        return {listener: round((float(seconds) - time.time()) / 86400)
+                for listener, seconds in re.findall(r'^weir_certificate_expiry_time_seconds{listener="(.*)"} (.*)$', metrics, re.M)}
+
+    authority = Authority(tmp_path / "authority")
+    node = serve_metrics(Node(tmp_path / "node", [
+        "metrics.security.protocol=SSL", f"listener.name.metrics.ssl.keystore.location={authority.issue('metrics', days=3)}",
+        "schema.registry.security.protocol=SSL", f"listener.name.schema_registry.ssl.keystore.location={authority.issue('registry', days=5)}"]))
+    node.with_registry("https").start()
+    assert days_left() == {"METRICS": 3, "SCHEMA_REGISTRY": 5}
+    node.weir("configs --alter --broker 1", "--add-config", f"listener.name.metrics.ssl.keystore.location={authority.issue('renewed', days=7)}")
+    until("the renewed certificate is shown", lambda: days_left()["METRICS"] == 7, state=days_left)
     node.stop()
 
 

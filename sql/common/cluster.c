@@ -1,8 +1,34 @@
 /* The calls of cluster.h that are made of its other calls, and so exist only once. */
 #include "sql/common/cluster.h"
 #include "base/text/text.h"
+#include "metadata/topic_name.h"
 
-enum { WAIT_MS = 100, NEW_TOPIC_MS = 10000, SHARED_REPLICAS_MAX = 3 };
+enum { WAIT_MS = 100, NEW_TOPIC_MS = 10000, BROKERS_WAIT_MS = 3000, SHARED_REPLICAS_MAX = 3 };
+
+bool sql_cluster_await_brokers(struct sql_cluster *c, const char *topic, struct sql_error *e)
+{
+    struct sql_error failure;
+
+    if (!topic_name_ok(SLICE(topic)))
+        return true;
+    sql_cluster_limit_waiting(c, BROKERS_WAIT_MS);
+
+    const bool ok = sql_cluster_find_topic_id(c, topic, SQL_ALL_BROKERS, &(struct sql_topic_id){0}, &failure);
+
+    sql_cluster_limit_waiting(c, 0);
+    if (ok || failure.retriable)
+        return true;
+    *e = failure;
+    return false;
+}
+
+bool sql_cluster_count_needed_partitions(struct sql_cluster *c, const char *topic, int32_t *partitions,
+                                         struct sql_error *e)
+{
+    return sql_cluster_count_partitions(c, topic, partitions, e) &&
+           (*partitions > 0 || (sql_cluster_await_brokers(c, topic, e) &&
+                                sql_cluster_count_partitions(c, topic, partitions, e)));
+}
 
 /* Finds the replicas of the topic `like`, or the most of any topic if that is NULL. Each request may go to another broker, which may not
  * know a new topic yet. So this waits for `like`: the cluster's default may be a single replica. */
@@ -69,7 +95,7 @@ bool sql_cluster_list_offsets(struct sql_cluster *c, struct arena *a, const char
                               struct sql_offsets *out, struct sql_error *e)
 {
     *out = (struct sql_offsets){0};
-    if (!sql_cluster_count_partitions(c, topic, &out->n, e))
+    if (!sql_cluster_count_needed_partitions(c, topic, &out->n, e))
         return false;
     out->v = arena_alloc(a, out->n * sizeof(*out->v));
     if (out->n > 0 && !sql_cluster_find_offsets(c, topic, out->n, time_ms, out->v, e))

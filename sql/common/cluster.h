@@ -84,6 +84,12 @@ struct sql_topic_id {
 enum sql_brokers { SQL_ANY_BROKER, SQL_ALL_BROKERS };
 bool sql_cluster_find_topic_id(struct sql_cluster *c, const char *topic, enum sql_brokers asked,
                                struct sql_topic_id *id, struct sql_error *e);
+/* Each request may go to another broker, which may not know a new topic yet. This call waits until the brokers agree on the topic. A broker
+ * that is down only delays the call. The call ends the limit of sql_cluster_limit_waiting(). */
+bool sql_cluster_await_brokers(struct sql_cluster *c, const char *topic, struct sql_error *e);
+/* For a topic that should exist: if the first broker doesn't know the topic, it awaits the brokers, and counts again. */
+bool sql_cluster_count_needed_partitions(struct sql_cluster *c, const char *topic, int32_t *partitions,
+                                         struct sql_error *e);
 /* Creates a topic. Also succeeds if the topic exists already. If `topic->replicas` is -1, the cluster's
  * default applies. */
 bool sql_cluster_create_topic(struct sql_cluster *c, const struct sql_topic *topic,

@@ -103,7 +103,7 @@ static bool read_sample(struct sample *s, struct sql_error *e)
     int64_t size = 0;
     int32_t n;
 
-    if (!sql_cluster_count_partitions(s->cluster, topic, &n, e))
+    if (!sql_cluster_count_needed_partitions(s->cluster, topic, &n, e))
         return false;
     int64_t *starts = arena_alloc(s->arena, 2 * (size_t)n * sizeof(*starts)), *ends = starts + n;
 

@@ -6,7 +6,7 @@ bool once_ranges_find(struct sql_cluster *c, struct arena *a, const char *topic,
 {
     int32_t n;
 
-    if (!sql_cluster_count_partitions(c, topic, &n, e))
+    if (!sql_cluster_count_needed_partitions(c, topic, &n, e))
         return false;
     if (n == 0)
         return sql_fail(e, "there is no topic %s", topic);

@@ -446,7 +446,7 @@ static bool insert(struct sql_run *r, const struct sql_source *target)
 
     if (!in.topic ||
         !(target ? sql_check_insertable(r, target) : sql_check_right(r, SQL_RIGHT_WRITE, in.topic)) ||
-        !sql_cluster_count_partitions(r->cluster, in.topic, &in.partitions, r->e))
+        !sql_cluster_count_needed_partitions(r->cluster, in.topic, &in.partitions, r->e))
         return false;
     if (in.partitions == 0)
         return sql_fail_at_name(r, "the topic %s no longer exists", in.topic);

@@ -87,6 +87,11 @@ const char *sql_find_topic(struct sql_run *r, struct sql_name name)
     for (int i = 0; name.written && i < r->topics.n; i++)
         if (strcasecmp(r->topics.v[i].name, written) == 0 && matches++ == 0)
             found = r->topics.v[i].name;
+    if (!found && !refusal.is_denied &&
+        !sql_cluster_count_needed_partitions(r->cluster, written, &partitions, r->e))
+        return NULL;
+    if (partitions > 0)
+        return written;
     if (matches > 1)
         sql_fail_at(r->e, name.place,
                     "several topics differ from %s only in case; spell one exactly, such as %s", written,

@@ -8,7 +8,6 @@
 #include <sys/param.h>
 
 enum { DEFAULT_RETENTION_MS = 7 * 24 * 3600 * 1000 }; /* Kafka's */
-enum { BROKERS_WAIT_MS = 3000 };
 
 /* ---- upgrades ---- */
 
@@ -106,16 +105,15 @@ static bool choose_retention(struct sql_run *r, const struct sql_source *source,
     return true;
 }
 
-/* Each request may go to another broker, and the next statement must find a new topic. A broker that is down only delays this one. */
-static bool await_brokers(struct sql_run *r, const char *topic)
+/* For a topic without which the statement fails. */
+static bool describe_needed_topic(struct sql_run *r, const char *name, struct sql_topic *out)
 {
-    sql_cluster_limit_waiting(r->cluster, BROKERS_WAIT_MS);
-
-    const bool ok =
-        sql_cluster_find_topic_id(r->cluster, topic, SQL_ALL_BROKERS, &(struct sql_topic_id){0}, r->e);
-
-    sql_cluster_limit_waiting(r->cluster, 0);
-    return ok || r->e->retriable;
+    if (!sql_describe_topic(r, name, out))
+        return false;
+    if (out->partitions > 0)
+        return true;
+    r->topics.n = 0;
+    return sql_cluster_await_brokers(r->cluster, name, r->e) && sql_describe_topic(r, name, out);
 }
 
 static bool create_topic(struct sql_run *r, const struct sql_source *source, const struct sql_source *input)
@@ -125,7 +123,7 @@ static bool create_topic(struct sql_run *r, const struct sql_source *source, con
     struct properties settings = {0};
     int64_t retention_ms;
 
-    if (input && !sql_describe_topic(r, input->topic, &model))
+    if (input && !describe_needed_topic(r, input->topic, &model))
         return false;
     if (input && model.partitions == 0)
         return sql_fail_at_name(r, "there is no topic %s, which %s needs", input->topic, input->name);
@@ -144,7 +142,8 @@ static bool create_topic(struct sql_run *r, const struct sql_source *source, con
     const struct sql_topic topic = {source->topic, source->partitions ? source->partitions : model.partitions,
                                     .replicas = source->replicas ? source->replicas : model.replicas};
 
-    return sql_cluster_create_topic(r->cluster, &topic, &settings, r->e) && await_brokers(r, topic.name);
+    return sql_cluster_create_topic(r->cluster, &topic, &settings, r->e) &&
+           sql_cluster_await_brokers(r->cluster, topic.name, r->e);
 }
 
 static bool ensure_topic(struct sql_run *r, const struct sql_source *source, const struct sql_source *input)
@@ -156,7 +155,8 @@ static bool ensure_topic(struct sql_run *r, const struct sql_source *source, con
                                 "'%.250s' can't be the name of a topic; give KAFKA_TOPIC up to %d letters, "
                                 "digits, '.', '_' and '-'",
                                 source->topic, TOPIC_NAME_MAX);
-    if (!sql_describe_topic(r, source->topic, &topic))
+    if (!(input || source->partitions > 0 ? sql_describe_topic(r, source->topic, &topic)
+                                          : describe_needed_topic(r, source->topic, &topic)))
         return false;
     if (topic.partitions == 0)
         return create_topic(r, source, input);

@@ -212,9 +212,11 @@ bool sql_cluster_count_partitions(struct sql_cluster *handle, const char *topic,
                                   struct sql_error *e)
 {
     MEMORY_LOCK(c, handle);
-    const struct memory_topic *t = memory_find_topic(c, topic);
+    struct memory_topic *t = memory_find_topic(c, topic);
+    const bool is_hidden =
+        t && t->hidden_from_count > 0 && ++t->counts >= t->hidden_from_count && c->now_ms < t->listed_from_ms;
 
-    *partitions = t ? t->partitions.n : 0;
+    *partitions = t && !is_hidden ? t->partitions.n : 0;
     return memory_call_succeeds(handle, __func__, e);
 }
 

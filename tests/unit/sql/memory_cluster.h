@@ -26,6 +26,8 @@ struct memory_topic {
     const char *name;
     struct uuid id;
     bool is_restored;
+    int hidden_from_count; /* until listed_from_ms, the topic has no partitions in this count and in later ones. 0: none */
+    int counts;
     int32_t replicas;
     struct properties settings;
     VECTOR(struct memory_partition) partitions;

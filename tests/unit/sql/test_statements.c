@@ -202,6 +202,28 @@ TEST(sql_statements, state_has_the_replicas_of_results_that_a_broker_lists_late)
     CHECK_EQ(memory_find_topic(w->cluster, image_of(w)->queries.v[0].definition->state_topic)->replicas, 3);
 }
 
+static const struct {
+    const char *sql, *rows;
+} on_new_topic[] = {
+    {"SELECT n FROM orders", "1; 2"},
+    {"INSERT INTO orders (n) VALUES (3); SELECT sum(n) FROM orders", "6"},
+    {STREAM "SELECT n FROM s", "1; 2"},
+    {"CREATE STREAM c AS SELECT n FROM orders; SHOW STREAMS", "C|C|KAFKA|JSON|"},
+};
+
+/* A statement finds a topic that another client has just created, whichever of its requests is the first to reach a broker that lags. */
+TEST_EACH(sql_statements, topic_is_found_although_one_broker_lags, on_new_topic)
+{
+    for (int count = 1; count < 6; count++) {
+        WORLD(w);
+        struct memory_topic *orders = memory_find_topic(w->cluster, "orders");
+
+        orders->listed_from_ms = w->cluster->now_ms + 300;
+        orders->hidden_from_count = count;
+        CHECK_STR(sql_world_run(w, row->sql), row->rows);
+    }
+}
+
 TEST(sql_statements, query_is_refused_while_its_results_are_not_listed)
 {
     WORLD(w);

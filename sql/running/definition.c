@@ -56,14 +56,16 @@ const struct sql_plan *sql_definition_plan(const struct sql_definition *d, struc
 bool sql_definition_find_starts(struct sql_cluster *c, struct arena *a, struct sql_definition *d,
                                 struct sql_error *e)
 {
-    for (int i = 0; sql_starts_at_end(&d->settings) && i < d->inputs.n; i++) {
-        struct sql_offsets ends = {0};
+    const int64_t where = sql_starts_at_end(&d->settings) ? SQL_LAST_STABLE : SQL_LOG_START;
+
+    for (int i = 0; i < d->inputs.n; i++) {
+        struct sql_offsets offsets = {0};
 
         if (!d->inputs.v[i]->is_table &&
-            !sql_cluster_list_offsets(c, a, d->inputs.v[i]->topic, SQL_LAST_STABLE, &ends, e))
+            !sql_cluster_list_offsets(c, a, d->inputs.v[i]->topic, where, &offsets, e))
             return false;
-        for (int32_t k = 0; k < ends.n; k++)
-            *vector_add(a, &d->starts) = (struct sql_start){i, {k, ends.v[k]}};
+        for (int32_t k = 0; k < offsets.n; k++)
+            *vector_add(a, &d->starts) = (struct sql_start){i, {k, offsets.v[k]}};
     }
     return true;
 }

@@ -24,8 +24,9 @@ struct sql_definition {
     /* See struct sql_context; a query that replaces another query inherits the flag. */
     bool has_narrow_types;
     struct properties settings; /* the settings from SET that affect the query */
-    /* With 'auto.offset.reset' = 'latest': the end offsets of the input streams when the query was created.
-     * The query starts there. Partitions that aren't listed are read from their start. */
+    /* The start offsets of the input streams when the query was created, or their end offsets with
+     * 'auto.offset.reset' = 'latest'. The query starts there. Partitions that aren't listed are read from
+     * their start. */
     VECTOR(struct sql_start) starts;
     /* The name of the gap in the query's last RESUME … ACCEPT GAP (gap.h); NULL if there was none. */
     const char *accepted_gap;
@@ -42,8 +43,8 @@ bool sql_definition_may_replace(struct heap *heap, const struct sql_definition *
 bool sql_is_insert_query(const struct sql_definition *d);
 bool sql_definition_feeds(const struct sql_definition *writer, const struct sql_definition *reader);
 bool sql_starts_at_end(const struct properties *settings);
-/* If the query's settings have 'auto.offset.reset' = 'latest', fills d->starts with the current end offsets
- * of the input streams. */
+/* Fills d->starts with the current offsets of the input streams, so that records which are deleted before
+ * the query's first run count as a gap. */
 bool sql_definition_find_starts(struct sql_cluster *c, struct arena *a, struct sql_definition *d,
                                 struct sql_error *e);
 

@@ -489,11 +489,12 @@ bool sql_task_start(struct sql_task *t, struct sql_error *e)
     note_progress(t);
     run->watched_ms = run->stepped_ms = now_ms(t);
     run->commit_due_ms = now_ms(t) + SQL_TASK_PACE_MS;
-    give_notice(run, arena_printf(&t->scratch, "running from %s; the results go to the topic %s",
-                                  run->saved[0].n > 0   ? "where it had stopped"
-                                  : first->starts.n > 0 ? "its creation on"
-                                                        : "the beginning",
-                                  t->definition->sink->topic));
+    give_notice(run,
+                arena_printf(&t->scratch, "running from %s; the results go to the topic %s",
+                             run->saved[0].n > 0 ? "where it had stopped"
+                             : first->starts.n > 0 && sql_starts_at_end(&first->settings) ? "its creation on"
+                                                                                          : "the beginning",
+                             t->definition->sink->topic));
     notice_lag(t);
     if (run->sink.warning) {
         give_notice(run, run->sink.warning);

@@ -284,9 +284,11 @@ static bool commit_query(struct sql_run *r, struct sql_definition *d, bool is_ne
 {
     struct sql_session *session = r->session;
     const bool needs_state = is_new && !session->is_private;
+    /* A private query runs at once, so it can find the beginning of its streams by itself. */
+    const bool needs_starts = needs_state || (is_new && sql_starts_at_end(&d->settings));
     struct sql_error ignored;
 
-    if ((is_new && !sql_definition_find_starts(r->cluster, r->arena, d, r->e)) ||
+    if ((needs_starts && !sql_definition_find_starts(r->cluster, r->arena, d, r->e)) ||
         (needs_state &&
          !sql_service_prepare_query(session->heap, r->cluster, session->options.service_id, d, r->e)))
         return false;

@@ -239,6 +239,27 @@ TEST(sql_service, query_goes_on_behind_an_accepted_gap)
     world_drop(&w);
 }
 
+/* The records that a stream had at CREATE are input of the query, even if no server runs the query until retention has deleted them. */
+TEST(sql_service, deletion_before_the_first_run_is_a_gap)
+{
+    struct world w;
+    char statement[64];
+
+    world_init(&w);
+    run(&w, "INSERT INTO s VALUES (2)");
+    memory_find_topic(w.sql->cluster, "s")->partitions.v[0].start = 1;
+    struct sql_service *a = start(&w, "a", NULL);
+    AWAIT(&w, strstr(sql_world_run(w.sql, "SHOW QUERIES"), "RESUME CSAS_Q0_1"));
+    CHECK(
+        strstr(sql_world_run(w.sql, "SHOW QUERIES"), "the offsets 0 to 0 of partition 0 of s were deleted"));
+    CHECK_EQ(sscanf(strstr(sql_world_run(w.sql, "SHOW QUERIES"), "RESUME CSAS_Q0_1"), "%63[^.]", statement),
+             1);
+    run(&w, statement);
+    AWAIT(&w, count(&w, SQL_QUERY_RUNNING, "a", 1, 0) == 1);
+    sql_service_stop(a);
+    world_drop(&w);
+}
+
 /* ---- chains ---- */
 
 /* Q0 feeds the join through a table. */

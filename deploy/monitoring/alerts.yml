@@ -118,6 +118,14 @@ groups:
           summary: "The thread {{ $labels.loop }} of {{ $labels.instance }} doesn't respond"
           action: "If it is the pool or a serving loop, a disk hangs: look at the kernel's log; otherwise restart the node, and report the bug with the node's log."
 
+      - alert: WeirVersionsDiffer
+        expr: count by (job) (count by (job, version) (weir_build_info)) > 1
+        for: 1440m
+        labels: {severity: warning}
+        annotations:
+          summary: "An upgrade isn't finished: the cluster runs weir in {{ $value }} versions"
+          action: "Install the same version on all machines, and restart the nodes that run another one, as with weir roll."
+
       - alert: WeirRecordsLost
         expr: weir_lost_offsets > 0
         for: 1m

@@ -74,6 +74,8 @@ ALERTS = [
     ("WeirLeaderUnreachable", "LEADER_UNREACHABLE", "weir_leader_unreachable == 1", "1m",
      {"names": NODE + " from broker {{ $labels.broker }}"}),
     ("WeirThreadStuck", "THREAD_STUCK", "weir_loop_late == 1", "LIMITm", {"names": NODE, "detail": "{{ $labels.loop }}"}),
+    ("WeirVersionsDiffer", "VERSIONS_DIFFER", "count by (job) (count by (job, version) (weir_build_info)) > 1", "1440m",
+     {"names": f"in {VALUE} versions"}),
     ("WeirRecordsLost", "RECORDS_LOST", "weir_lost_offsets > 0", "1m", LOST),
     ("WeirRecordsSetAside", "RECORDS_SET_ASIDE", "weir_set_aside_committed_bytes > 0", None,
      {"names": NODE, "detail": "weir status names them"}),

@@ -103,6 +103,20 @@ def test_the_alerts_about_latency_ignore_a_restart_but_not_a_lasting_delay(tmp_p
     run("promtool", "test", "rules", tmp_path / "cases.yml")
 
 
+@pytest.mark.needs("promtool")
+def test_an_upgrade_that_is_unfinished_after_a_day_fires_an_alert(tmp_path):
+    def case(old_node_minutes, firing):
+        return {"interval": "1m",
+                "input_series": [{"series": 'weir_build_info{instance="a", version="0.4.0"}', "values": "1x1500"},
+                                 {"series": 'weir_build_info{instance="b", version="0.4.0"}', "values": "1x1500"},
+                                 {"series": 'weir_build_info{instance="c", version="0.3.0"}', "values": f"1x{old_node_minutes}"}],
+                "promql_expr_test": [{"expr": 'count(count_over_time(ALERTS{alertstate="firing"}[2d])) or vector(0)', "eval_time": "25h",
+                                      "exp_samples": [{"labels": "{}", "value": firing}]}]}
+
+    (tmp_path / "cases.yml").write_text(json.dumps({"rule_files": [str(FILES / "alerts.yml")], "tests": [case(600, 0), case(1500, 1)]}))
+    run("promtool", "test", "rules", tmp_path / "cases.yml")
+
+
 @pytest.mark.needs("prometheus")
 def test_dead_nodes_fire_alerts(tmp_path):
     """One dead node takes partitions offline and stops writes. With a second one, there is no controller."""

@@ -1,12 +1,19 @@
-/* Reads the committed batches of a leader's log for the bucket. That may become their only copy, so it takes no batch in doubt.
+/* Reads the committed batches of a leader's log so that they can be uploaded to the bucket, for tiered
+ * storage or the backup. This is called an export. The uploaded batches may become the only copy, so an
+ * export takes no batch whose correctness is in doubt. The batches go into a pack, which is an object of the
+ * bucket (bucket/format/pack.h).
  *
- * Loop:   the partition's. The pool reads the batches, checks them and adds them to the pack. No task on the log is held.
- * Memory: one step of STRETCH_BYTES, or one larger batch. The struct and the pack are lent until `done`.
- * Cost:   it reads from the nearest row that the log knows (log/damage/stretch.h), so it never needs all of a segment for its new batches.
- * Always: 1. each batch has the right CRC, and a row of the manifest confirms its header
+ * Loop:   the partition's serving loop. The thread pool reads the batches, checks them and adds them to the
+ *         pack. An export doesn't count as a task on the log (storage/tasks.h).
+ * Memory: one step of STRETCH_BYTES, or one larger batch. The struct and the pack must stay valid until
+ *         `done`.
+ * Cost:   an export reads from the nearest position whose checksum the log knows (log/damage/stretch.h). So
+ *         it never has to read a whole segment to check the segment's new batches.
+ * Always: 1. each exported batch has the right CRC, and a checksum from the log's manifest confirms the
+ *            batch's header
  *         2. no batch has come from the disk of a log that is still unverified
- *         3. offsets without a batch are passed over only if they can't be a loss
- *         4. what was added before an error is good, and damage is noted for repair */
+ *         3. offsets without a batch are skipped only if they can't be lost records
+ *         4. the batches that were added before an error are good, and any damage is noted for repair */
 #pragma once
 #include "broker/data/replica/records.h"
 #include "log/damage/stretch.h"
@@ -14,45 +21,57 @@
 struct pack_writer;
 
 struct batch_export {
-    /* Set by the caller, who zeroes the rest before the first start. */
+    /* The caller sets the fields from here to `done`, and zeroes the others before the first
+     * export_start(). */
     struct serving_loop *owner;
     struct partition_id id;
-    int32_t leader_epoch; /* in which this broker must lead; -1: any */
-    int64_t offset;       /* rises with each step. If it is inside a batch, the whole batch is taken */
-    int64_t end;          /* not inside a batch */
-    size_t max_bytes;     /* it stops when it has taken this much, but not before the first batch */
-    bool takes_one_step;  /* it stops after the first step that has found a batch */
-    /* The caller knows the checksum of the right batches. So any replica's log will do, whatever is known about it: rules 2 and 3 don't hold. */
+    int32_t leader_epoch; /* the leader epoch in which this broker must lead; -1 for any epoch */
+    /* The next offset to export, which rises with each step. If the offset is inside a batch, the whole batch
+     * is exported. */
+    int64_t offset;
+    int64_t end; /* the offset at which the export ends; it must not be inside a batch */
+    /* The export stops when it has taken this many bytes, but takes at least one batch. */
+    size_t max_bytes;
+    bool takes_one_step; /* if true, the export stops after the first step that has found a batch */
+    /* Set this if the caller knows the checksum of the right batches, and so can check the result itself.
+     * Then any replica's log may be exported, even an unverified log: rules 2 and 3 don't apply. */
     bool has_own_checksum;
-    /* gets the aborted transactions among the offsets, some repeatedly; may be NULL */
+    /* Gets the aborted transactions among the exported offsets, some of them more than once. May be NULL. */
     struct aborted_list *aborted;
-    struct pack_writer *pack; /* the caller begins and ends the run; NULL: the batches are only checked */
-    void (*each)(struct batch_export *e, struct slice batches); /* in the pool, for each step; may be NULL */
-    void (*done)(struct batch_export *e);                       /* never inside export_start() */
+    /* Gets the batches; the caller begins and ends the pack's run. If NULL, the batches are only checked. */
+    struct pack_writer *pack;
+    /* Called in the thread pool with the batches of each step. May be NULL. */
+    void (*each)(struct batch_export *e, struct slice batches);
+    /* Called when the export has ended, and never inside export_start(). */
+    void (*done)(struct batch_export *e);
 
-    /* E_OK                    it has reached `end` or max_bytes
-     * E_OFFSET_OUT_OF_RANGE   `offset` is below the local start
-     * E_OFFSET_NOT_AVAILABLE  the next batch isn't committed or confirmed yet
-     * E_CORRUPT_MESSAGE       it is damaged
-     * Others are those of partition_find(), partition_epoch_check() and records_find(). */
+    /* The result of the export:
+     * - E_OK: the export has reached `end` or `max_bytes`.
+     * - E_OFFSET_OUT_OF_RANGE: `offset` is below the start of the log on this broker's disk.
+     * - E_OFFSET_NOT_AVAILABLE: the next batch isn't committed yet, or isn't confirmed to be right yet.
+     * - E_CORRUPT_MESSAGE: the next batch is damaged.
+     * Other errors are those of partition_find(), partition_epoch_check() and records_find(). */
     enum err err;
-    const char *why; /* after an error, for the operator: "its records are damaged" */
-    size_t bytes;    /* taken since the start */
-    /* Of the last batch that was taken; unchanged if there was none. */
+    const char *why; /* after an error, the reason for the operator, such as "its records are damaged" */
+    size_t bytes;    /* the bytes exported since export_start() */
+    /* The leader epoch and the batch_digest() of the last exported batch. Both are unchanged if no batch was
+     * exported. */
     int32_t last_epoch;
-    uint32_t last_digest; /* batch_digest() */
+    uint32_t last_digest;
 
     /* ---- export.c's own ---- */
     struct record_reader reader;
     struct msg start;
     struct read_job job;
     int64_t step_end;
-    struct survey survey;  /* `of` is the step's stretch, also if that is short */
-    const struct log *log; /* when the stretch was found; only compared */
+    /* `survey.of` is the stretch that the step reads, even if that is too short to need a survey. */
+    struct survey survey;
+    const struct log *log; /* the partition's log when the stretch was found; only compared, never used */
     uint32_t log_changes;
     bool has_stretch, has_differed;
 };
 
 void export_start(struct batch_export *e);
-/* `done` runs soon, with an error; so it does after later starts. */
+/* Cancels the export, so that `done` runs soon, with an error. Any later export_start() of this struct also
+ * ends with an error. */
 void export_cancel(struct batch_export *e);

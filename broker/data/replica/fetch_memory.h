@@ -1,19 +1,25 @@
-/* The memory for the responses that a broker's fetch streams receive.
+/* Limits the memory for the Fetch responses that this broker receives from leaders. A "stream" is one
+ * connection on which this broker fetches from a leader (fetcher.h).
  *
- * The serving loops have equal parts of 1/32 of the node's memory, each in two pools: one for replicas that catch up, and one for the
- * others. A response takes its memory when its size has arrived, so a request that waits at the leader needs none. If the pool is full, the
- * rest of the response waits in the network. A buffer stays for the stream's next response, because new memory costs page faults.
+ * These responses get 1/32 of the node's memory, in equal parts for each serving loop. A loop's part is split
+ * into two pools: one for replicas that are catching up, and one for the other replicas. A response takes its
+ * memory only when its size has arrived, so a request that waits at the leader needs no memory. If the pool
+ * is full, the rest of the response waits in the network. A stream keeps its buffer for the next response,
+ * because new memory costs page faults.
  *
- * A response above a third of a pool is oversized: it has a very large batch. It takes from the node's reserve instead, another 1/32.
- * A leader has two streams in a pool. So however slowly it sends, the pool has room for the next response of another leader.
+ * A response above a third of a pool is "oversized", which happens only with a very large batch. An oversized
+ * response takes its memory from the node's reserve instead, which is another 1/32. Each leader has two
+ * streams in a pool. So however slowly one leader sends, the pool has room for the next response of another
+ * leader.
  *
- *     EMPTY ──► WAITING ──► FILLED ◄──► KEPT ──► EMPTY
+ * A buffer's states:  EMPTY ──► WAITING for memory ──► FILLED ◄──► KEPT for reuse ──► EMPTY
  *
  * Loop:   the pool's serving loop.
- * Order:  a pool serves responses in the order of their arrival. Those of up to RESPONSE_SMALL_MAX bytes neither wait nor count.
- *         Oversized responses poll for the reserve, and a new one tries only after those that wait.
- * Always: 1. A pool's buffers take at most its `max`.
- *         2. No buffer is KEPT while another one waits for the pool.
+ * Order:  a pool serves responses in the order of their arrival. Responses of up to RESPONSE_SMALL_MAX bytes
+ *         never wait, and aren't counted. Oversized responses poll for the reserve, and a new oversized
+ *         response tries only after those that wait already.
+ * Always: 1. A pool's buffers take at most the pool's `max`.
+ *         2. No buffer is KEPT while another buffer waits for the pool.
  *         3. The reserve is exceeded by at most one response. So a response of any size can pass. */
 #pragma once
 #include "broker/node/node.h"
@@ -22,30 +28,37 @@
 struct fetch_pool {
     const struct serving_loop *owner;
     size_t max, used;
-    struct list waiting, kept; /* buffers, the oldest first */
+    /* The buffers that wait for memory, and those that are kept for reuse; the oldest first. */
+    struct list waiting, kept;
     int n_waiting;
 };
 
 struct fetch_buffer {
-    struct response_buffer response; /* for the stream's calls */
+    /* The stream passes this to its calls, as the memory for their responses. */
+    struct response_buffer response;
     struct fetch_pool *pool;
     /* private */
     enum { BUFFER_EMPTY, BUFFER_WAITING, BUFFER_FILLED, BUFFER_KEPT } state;
-    size_t size; /* what it has, or waits for */
+    size_t size; /* the bytes that the buffer has, or waits for */
     struct list link;
-    struct timer retry; /* while it waits for the reserve */
-    int64_t needed_at;  /* when a response has last filled half of it */
-    bool blocks_others; /* as of the last fetch_buffer_must_give_way() */
+    struct timer retry; /* set while the buffer waits for the node's reserve */
+    int64_t needed_at;  /* when a response has last filled at least half of the buffer */
+    /* True if other responses waited for this buffer's memory at the last fetch_buffer_must_give_way(). */
+    bool blocks_others;
 };
 
 void fetch_pool_init(struct fetch_pool *pool, const struct serving_loop *owner);
-/* How many of `bytes` a request may ask or wait for. These are fewer while responses wait, so that the kernel holds little for them. */
+/* Returns how many bytes a Fetch request may ask or wait for, at most `bytes`. The limit is lower while
+ * responses wait for the pool, so that the kernel has to hold little data for them. */
 int32_t fetch_pool_limit(const struct fetch_pool *pool, int64_t bytes);
 
 void fetch_buffer_init(struct fetch_buffer *b, struct fetch_pool *pool);
-/* The call has ended, and its response is no longer needed. _drop() also says that no other one follows. */
+/* Call it when the Fetch has ended, and its response is no longer needed. The buffer may keep its memory for
+ * the next response. Call fetch_buffer_drop() instead if no further response follows. */
 void fetch_buffer_release(struct fetch_buffer *b);
 void fetch_buffer_drop(struct fetch_buffer *b);
 bool fetch_buffer_is_waiting(const struct fetch_buffer *b);
-/* Call it regularly. is_stalled: no bytes have come since the last time. True: others wait for its memory, so cancel its call. */
+/* Returns true if the caller must cancel the buffer's Fetch, because its response has stalled while other
+ * responses wait for its memory. Call it regularly. `is_stalled` says that no bytes have arrived since the
+ * last call. */
 bool fetch_buffer_must_give_way(struct fetch_buffer *b, bool is_stalled);

@@ -1,31 +1,41 @@
-/* Copies records from the leaders to the follower replicas of one serving loop. follower.h applies them, and leader_watch.h notices
- * a leader that doesn't answer.
+/* The replica fetcher: copies records from the leaders to the follower replicas of one serving loop.
+ * follower.h applies the responses to the logs, and leader_watch.h notices a leader that doesn't respond.
  *
- * For each leader there are five streams. Each has a connection of its own, because responses leave a connection in order:
- *   steady     waits at the leader until there are records (replica.fetch.wait.max.ms). It has a fetch session (KIP-227): a request
- *              names only the partitions that were in the last response, or that have joined or left the stream
- *   fresh      has the partitions that begin or resume fetching, and hardly waits (FRESH_WAIT_MS). Before its next request, the steady
- *              stream takes over those whose last response was good
- *   lagging    has the partitions that lag and aren't in the ISR
- *   throttled  has the partitions that lag and are in follower.replication.throttled.replicas. It asks for no more than
- *              follower.replication.throttled.rate allows
- *   backlog    likewise for the balancer's moves, and balancer.bytes.per.second (move.c)
- * So a partition in the ISR never waits behind a long poll or behind one that catches up, and none waits behind a throttled one.
+ * A "stream" is a series of Fetch requests to one leader, for some of its partitions. There are five streams
+ * for each leader. Each stream has a connection of its own, because responses leave a connection in order:
  *
- *     request ─► response ─► append ─► the pool syncs, truncates or creates logs, if needed ─► next request
+ *     steady     waits at the leader until there are records (replica.fetch.wait.max.ms). This stream has a
+ *                fetch session (KIP-227): a request names only the partitions that were in the last
+ *                response, or that have joined or left the stream
+ *     fresh      has the partitions that begin or resume fetching, and hardly waits (FRESH_WAIT_MS). Before
+ *                its next request, the steady stream takes over those whose last response was good
+ *     lagging    has the partitions that lag and aren't in the ISR
+ *     throttled  has the partitions that lag and are in follower.replication.throttled.replicas. This stream
+ *                asks for no more than follower.replication.throttled.rate allows
+ *     backlog    has the partitions that the balancer moves, limited by balancer.bytes.per.second (move.c)
+ *
+ * So a partition in the ISR never waits behind a long poll, or behind a partition that catches up. And no
+ * partition waits behind a throttled partition. Each stream repeats these steps:
+ *
+ *     request ─► response ─► append ─► jobs in the pool sync, truncate or create logs, if needed ─► request
  *
  * A partition that would delay the others leaves its stream, and resumes later:
- *   after an error     until its back-off is over
- *   for a slow job     until the job has ended. A stream waits JOB_WAIT_MS for its partitions' jobs in the pool, so that one request
- *                      acknowledges them all. It doesn't wait for a partition whose last job took longer than that.
+ * - After an error, it stays out until its back-off is over.
+ * - During a slow job, it stays out until the job has ended. A stream waits JOB_WAIT_MS for its partitions'
+ *   jobs, so that one request acknowledges the records of all of them. The stream doesn't wait for a
+ *   partition whose last job took longer than that.
  *
  * Loop:   the partitions' serving loop, which also has the connections.
- * Memory: one response for each stream, within the limit of fetch_memory.h. It may have what was asked for, and one batch. That may exceed
- *         max.message.bytes by a quarter of the node's memory, because the setting may have been lowered since the batch was written.
- * Always: 1. A partition is in one stream at most, and has one job at most. No request names it while the job runs.
- *         2. A fetch offset acknowledges the records before it. So no request names a partition whose flush or report is due.
- *         3. A response counts for a partition only if it has been in that stream since the request, and its log has the same end.
- *            A new leader epoch takes it out of its stream. */
+ * Memory: one response for each stream, within the limit of fetch_memory.h. A response may have the bytes
+ *         that were asked for, plus one batch. That batch may exceed max.message.bytes by a quarter of the
+ *         node's memory, because the setting may have been lowered since the batch was written.
+ * Always: 1. A partition is in at most one stream, and has at most one job. No request names the partition
+ *            while its job runs.
+ *         2. A fetch offset acknowledges the records before it. So no request names a partition that must
+ *            first sync its log, or report a problem to the controller.
+ *         3. A response counts for a partition only if the partition has been in that stream since the
+ *            request, and its log still has the same end. A new leader epoch takes the partition out of its
+ *            stream. */
 #pragma once
 #include "base/containers/list.h"
 #include "base/io.h"
@@ -35,26 +45,31 @@ struct partition;
 struct partitions;
 struct fetchers;
 
-/* A partition's place in the streams. Only fetcher.c uses the fields. */
+/* The state of one partition that this broker fetches from a leader. Only fetcher.c uses the fields. */
 struct following {
-    struct leader *leader;       /* NULL: the partition isn't followed */
-    struct fetch_stream *stream; /* NULL: it waits for `job` or `retry` */
-    struct list link;            /* in a list of its stream */
+    struct leader *leader;       /* NULL if this broker doesn't fetch the partition */
+    struct fetch_stream *stream; /* NULL while the partition waits for `job` or for `retry` */
+    struct list link;            /* in a list of the partition's stream */
     struct follower_job *job;
     struct timer retry;
-    int64_t sent_offset; /* the fetch offset that its stream has sent last; -1: none */
-    int8_t failures;     /* since the last good response */
-    bool ready;          /* it had a good response in this stream: the steady stream may take it */
-    bool slow;           /* its last job took longer than a stream waits */
+    /* The fetch offset that the partition's stream has sent last; -1 if it has sent none. */
+    int64_t sent_offset;
+    int8_t failures; /* the errors since the last good response */
+    /* True after a good response in the current stream, so that the steady stream may take the partition. */
+    bool ready;
+    /* True if the partition's last job in the thread pool took longer than a stream waits. */
+    bool slow;
 };
 
 struct fetchers *fetchers_new(struct partitions *ps);
-/* Starts or stops fetching a partition after it was loaded, or its leader or leader epoch has changed. */
+/* Starts or stops fetching a partition, as its role demands. Call it after the partition was loaded, or its
+ * leader or leader epoch has changed. */
 void fetchers_update(struct fetchers *f, struct partition *p);
-/* Lets the next request tell how far a compacted log is synced, even if the partition is idle. */
+/* Puts the partition into the next Fetch request even if it has nothing new, so that the leader learns how
+ * far this replica has synced its compacted log. */
 void fetchers_report_sync(struct partition *p);
 /* Stops fetching a partition for good. Must be called before the partition is freed. */
 void fetchers_forget(struct partition *p);
-/* Stops sending requests and starting jobs. Returns `call` when the connections have closed. */
+/* Stops sending requests and starting jobs. Completes `call` when the connections have closed. */
 void fetchers_stop(struct fetchers *f, struct msg *call);
 void fetchers_drop(struct fetchers *f);

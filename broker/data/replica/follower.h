@@ -1,8 +1,11 @@
-/* What a leader's fetch responses do to one follower replica: appends, truncations, the high watermark and the log's start.
- * log/follow.h decides them. fetcher.h brings the responses, and decides when the partition is fetched again.
+/* Applies a leader's Fetch responses to one follower replica: appends, truncations, the high watermark and
+ * the log start offset. log/follow.h decides what a response demands. fetcher.h brings the responses, and
+ * decides when the partition is fetched again.
  *
- * Loop:  the partition's serving loop. Nothing here waits for the disk: such work is described to the caller, which starts it.
- * Order: between follower_work_start() and follower_work_end(), the partition isn't fetched, and no response is applied to it. */
+ * Loop:  the partition's serving loop. No function here waits for the disk. Instead, follower_apply()
+ *        describes such work in a struct follower_work, and the caller starts the work.
+ * Order: between follower_work_start() and follower_work_end(), the partition isn't fetched, and no response
+ *        is applied to it. */
 #pragma once
 #include "log/follow.h"
 #include "proto/schema/Fetch.h"
@@ -23,33 +26,49 @@ struct follower_work {
         WORK_TRUNCATE,
         WORK_ASK_START
     } kind;
-    struct follow_step step; /* WORK_TRUNCATE: a truncation or a restart */
-    int64_t start;           /* the leader's: for WORK_TRUNCATE, and the result of WORK_ASK_START */
-    enum err err;            /* of these two, and of WORK_REPORT */
-    int32_t pause_ms;        /* WORK_PAUSE: the disk is behind (storage/back_pressure.h) */
-    /* The response's records aren't appended yet. After the work, apply the response again or fetch them again. */
+    /* With WORK_TRUNCATE, says where to truncate the log, or to restart it at another offset. */
+    struct follow_step step;
+    /* The leader's log start offset: an argument of WORK_TRUNCATE, and the result of WORK_ASK_START. */
+    int64_t start;
+    enum err err; /* the result of WORK_TRUNCATE, WORK_ASK_START or WORK_REPORT */
+    /* With WORK_PAUSE, how long to pause because the disk is behind (storage/back_pressure.h). */
+    int32_t pause_ms;
+    /* True if the response's records aren't appended yet. After the work, the caller applies the response
+     * again, or fetches the records again. */
     bool precedes_append;
 };
 
 void follower_begin_epoch(struct partition *p);
 int64_t follower_fetch_offset(const struct partition *p);
-int32_t follower_last_epoch(const struct partition *p); /* before that offset */
-/* The partition's start, also if the leader has learned of a tier's new start before this broker. */
+/* Returns the leader epoch of the record before follower_fetch_offset(). */
+int32_t follower_last_epoch(const struct partition *p);
+/* Returns the partition's start offset. For a tiered partition that is the start from the leader's last
+ * response if it is higher, because the leader may learn of a new start before this broker does. */
 int64_t follower_start(const struct partition *p);
 struct follow_replica follower_describe(const struct partitions *ps, const struct partition *p);
-/* What the leader has said of partition_copied_below(). INT64_MAX: it runs Kafka or weir 0.3.0, where no purge waits. */
+/* Returns the offset up to which all replicas and the backup have copied this compacted log, as the leader
+ * has reported it (partition_copied_below()). Returns INT64_MAX if the leader runs Kafka or weir 0.3.0, whose
+ * compaction doesn't wait for copies. */
 int64_t follower_copied_below(const struct partition *p);
-/* False: the last response showed that no committed records are missing. */
+/* Returns false if the leader's last response showed that this replica has all committed records. */
 bool follower_lags(const struct partition *p);
-bool follower_agrees_with_leader(const struct partition *p); /* as far as its log reaches */
+/* Returns true if the leader has found that this replica's log, as far as it reaches, equals the leader's
+ * log. */
+bool follower_agrees_with_leader(const struct partition *p);
 
-/* Applies the response to a request with follower_fetch_offset(), as far as that needs no `work`. */
+/* Applies the leader's response to a Fetch from follower_fetch_offset(). If a step has to wait, for example
+ * for the disk, stops there and describes that step in `work`. */
 enum err follower_apply(struct partitions *ps, struct partition *p,
                         const struct FetchResponse_PartitionData *in, struct follower_work *work);
-/* `work` is lent until `call` returns. */
+/* Starts the work that follower_apply() has described, and completes `call` when it has ended. `work` must
+ * stay valid until then. */
 void follower_work_start(struct partitions *ps, struct partition *p, struct follower_work *work,
                          struct channel *to_leader, struct msg *call);
-/* Call it when `call` has returned, if the partition is still there and has the same leader epoch. Returns the work's result. */
+/* Ends the work of follower_work_start(), and returns the work's result. Call it when that function's `call`
+ * has completed, but only if the partition still exists and has the same leader epoch. */
 enum err follower_work_end(struct partitions *ps, struct partition *p, const struct follower_work *work);
-bool follower_must_flush(const struct partition *p);  /* before its next fetch */
-bool follower_must_report(const struct partition *p); /* likewise */
+/* Returns true if the log must be synced before the partition's next fetch. */
+bool follower_must_flush(const struct partition *p);
+/* Returns true if the controller must learn of this replica's problem, such as damage, before the partition's
+ * next fetch. */
+bool follower_must_report(const struct partition *p);

@@ -1,21 +1,27 @@
-/* Keeps a follower from copying a wrong offset or leader epoch from its leader's disk. No CRC covers these two fields, so one of the two
- * brokers has to know them without that disk:
+/* Keeps a follower from copying a batch whose base offset or leader epoch the leader's disk has changed. The
+ * batch's CRC doesn't cover these two fields, so one of the two brokers has to know the right values without
+ * that disk:
  *
- *     at the tail    the follower does: the leader has appended these batches itself, in its epoch, and can't have compacted them
- *     elsewhere      the leader does: it checks each header before it sends it (log_limits.checks_header)
+ * - If the follower is "at the tail", which means that it has all committed records and has reached the
+ *   leader's epoch, then the follower knows the values. The next batch must begin at the follower's end and
+ *   have the leader's epoch, because the leader has appended that batch itself, and can't have compacted it.
+ * - Otherwise the leader knows the values: it checks each batch's header before it sends the batch
+ *   (log_limits.checks_header).
  *
- * So a follower that keeps up costs its leader no read. Kafka doesn't check what it sends. Pure. */
+ * So a follower that keeps up costs its leader no read. A leader that runs Kafka doesn't check what it sends.
+ * The functions are pure. */
 #pragma once
 #include "proto/batch.h"
 
-/* What both brokers know of a fetch. */
+/* The facts about one follower's fetch that both the leader and the follower know. */
 struct follower_position {
     int64_t end;        /* the fetch offset */
-    int32_t last_epoch; /* of the follower's log; -1: none */
+    int32_t last_epoch; /* the leader epoch of the follower's last batch; -1 if it has none */
     int32_t leader_epoch;
-    int64_t leader_hw; /* in the response */
+    int64_t leader_hw; /* the high watermark in the leader's response */
 };
 
 bool follower_is_at_tail(const struct follower_position *at);
-/* Returns the whole batches at the start of a response whose offsets and epochs the follower may copy. The append checks their CRCs. */
+/* Returns the batches at the start of `records` that the follower may copy: the whole batches up to the first
+ * whose offset or leader epoch can't be right. The CRCs are checked later, by the append. */
 struct slice batches_from_leader(struct slice records, const struct follower_position *at);

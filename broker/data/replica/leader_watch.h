@@ -1,23 +1,28 @@
-/* Finds out whether one serving loop can fetch from a leader, and reports each change (node/reports.h).
+/* Finds out whether one serving loop can fetch from a leader, and reports each change to the controller
+ * (node/reports.h).
  *
- * A fetch may take long for good reasons: the leader has to load a log, or its disk is slow. So if fetches are silent beyond
- * replica.fetch.wait.max.ms, a probe asks the leader for its API versions on a new connection. The leader is unreachable if fetches keep
- * failing, or if neither they nor the probe get an answer. The probes then go on, even if nothing is fetched from that broker any more, until
- * it answers or is fenced. node/health_problem.h says when the problem ends.
- * Waits are counted in checks and not by the clock, so a pause of this process doesn't count.
+ * A fetch may take long for good reasons: the leader has to load a log, or its disk is slow. So if the
+ * fetches get no response for longer than replica.fetch.wait.max.ms, the watch sends a probe: an ApiVersions
+ * request on a new connection. The leader counts as unreachable if the fetches keep failing, or if neither
+ * the fetches nor the probe get a response. The probes then go on until that broker responds or is fenced,
+ * even if nothing is fetched from it any more. node/health_problem.h says when the problem counts as over.
  *
- * Loop:   the serving loop of the fetchers.
- * Memory: the watch must stay valid until the probes' channel has stopped. */
+ * Waits are measured by counting checks and not by the clock, so a pause of this process isn't taken for a
+ * silent leader.
+ *
+ * Loop:   the serving loop that fetches.
+ * Memory: the watch must stay valid until the channel for the probes has stopped. */
 #pragma once
 #include "broker/node/health_problem.h"
 #include "broker/peer/channel.h"
 
 enum { LEADER_CHECK_MS = 500 };
 
-/* What the fetches from a leader have shown since the last check. If the streams differ, the last of these counts. */
+/* What the fetches from one leader have shown since the last check. If the connections to that leader show
+ * different things, the value that comes last in this list counts. */
 enum fetch_progress {
     FETCH_IDLE,    /* no request was sent */
-    FETCH_WAITING, /* for a response, or for a connection */
+    FETCH_WAITING, /* a request waits for a response, or for a connection */
     FETCH_FAILING, /* a request has ended without a response */
     FETCH_ANSWERED /* bytes of a response have arrived */
 };
@@ -33,8 +38,10 @@ struct leader_watch { /* only leader_watch.c uses the fields */
 };
 
 void leader_watch_init(struct leader_watch *w, struct serving_loop *owner, int32_t leader);
-/* True while the watch needs checks, even if nothing is fetched. */
+/* Returns true while leader_watch_check() must be called even if nothing is fetched from the leader. */
 bool leader_watch_is_active(const struct leader_watch *w);
-/* Call it every LEADER_CHECK_MS. `probes` is a transient channel. Returns true if the leader answers again after it was unreachable. A
- * connection that is still silent then should be closed, because TCP may wait a long time before it tries again. */
+/* Updates the watch, and sends a probe on the channel `probes` if needed. Call it every LEADER_CHECK_MS. The
+ * channel must be `transient` (channel.h), so that each probe uses a new connection. Returns true if the
+ * leader responds again after it was unreachable. The caller should then close each connection that is still
+ * silent, because TCP may wait a long time before it retransmits. */
 bool leader_watch_check(struct leader_watch *w, enum fetch_progress progress, struct channel *probes);

@@ -1,38 +1,45 @@
-/* What the backup needs of a leader's log besides its batches: how far it reaches at one moment, whether it has changed since, and
- * some time to copy it.
+/* What the backup needs from a leader's log besides the batches. A "mark" says how far the log reaches at one
+ * moment, and has counters that show later whether the log's segments have changed since. The backup can also
+ * delay retention and compaction, to get time for copying.
  *
- * Loop: the partition's. Nothing here waits, or reads a file. */
+ * Loop: the partition's serving loop. No function here waits, or reads a file. */
 #pragma once
 #include "broker/data/replica/partitions.h"
 
 struct log_mark {
-    int64_t start; /* of the local log */
+    int64_t start; /* the start of the log on this broker's disk */
     int64_t end;   /* the high watermark */
     int64_t bytes;
     int32_t leader_epoch;
-    /* These count while the log is open, so they can be compared within one leader epoch. None is negative. */
-    int32_t compactions; /* that have begun */
-    int32_t rewrites;    /* of segments, by compaction or by a repair */
-    int32_t amendments;  /* repairs that may have changed which records there are */
-    bool is_trusted;     /* it is verified */
+    /* The next three counters run while the log is open, so two marks of the same leader epoch can be
+     * compared. No counter is negative. */
+    int32_t compactions; /* compactions that have begun */
+    int32_t rewrites;    /* how often compaction or a repair has replaced segments */
+    int32_t amendments;  /* repairs that may have changed which records the log has */
+    bool is_trusted;     /* true if the log is verified (log/manifest.h) */
 };
 
 struct log_mark partition_mark(const struct partition *p);
-/* Marks a partition that this broker leads by `ip`. One that has never had a record needn't be loaded for that.
- * E_LEADER_NOT_AVAILABLE   it is being loaded in the background
- * E_OFFSET_NOT_AVAILABLE   the high watermark may be lower than the previous leader's
- * E_REPLICA_NOT_AVAILABLE  the log may have lost its first segments, and the other replicas haven't said yet
+/* Fills `out` with the current offsets and counters of a partition that this broker leads according to `ip`.
+ * A partition that has never had a record needn't be loaded for that. The errors:
+ * - E_LEADER_NOT_AVAILABLE: the partition is being loaded in the background.
+ * - E_OFFSET_NOT_AVAILABLE: the high watermark may still be lower than the previous leader's.
+ * - E_REPLICA_NOT_AVAILABLE: the log may have lost its first segments, and the other replicas haven't said
+ *   yet whether it has.
  * Other errors are those of partition_find(). */
 enum err partitions_mark(struct partitions *ps, const struct image_topic *topic,
                          const struct image_partition *ip, struct log_mark *out);
 
-/* While this is on, no retention, compaction or DeleteRecords begins on this loop. The caller limits the time. */
+/* While `is_on` is set, no retention, compaction or DeleteRecords begins on this loop. The caller must limit
+ * how long that lasts. */
 void partitions_hold_removals(struct serving_loop *owner, bool is_on);
 void partition_delay_compaction(struct partition *p, int64_t ms);
-/* The backup has the records before `end`, so their purges no longer wait for it (purge_wait.c). */
+/* Notes that the backup has the records before `end`. Compaction then no longer waits for the backup before
+ * it removes tombstones and markers among these records (purge_wait.c). */
 void partition_note_backup(struct partition *p, int64_t end);
-/* The bucket lacks a tiered object of the partition. This replica soon checks all objects whose records it still has, and uploads the missing
- * ones again. Calls that follow each other closely cost one check. */
+/* Call it when the bucket lacks an object with tiered records of the partition. This replica soon checks all
+ * objects whose records it still has on disk, and uploads the missing objects again. Calls that follow each
+ * other closely cause only one check. */
 void partition_recheck_tier(struct partition *p);
-/* False if the log lacks no tombstone or marker from `offset` on. */
+/* Returns true if compaction may have removed a tombstone or a transaction marker at or after `offset`. */
 bool partition_may_have_purged_from(const struct partition *p, int64_t offset);

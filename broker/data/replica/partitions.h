@@ -1,14 +1,19 @@
-/* The replicas of one serving loop: their roles, their high watermarks, and the requests that wait for them.
+/* The replicas of one serving loop: whether each leads or follows, its high watermark, and the requests that
+ * wait for it. A struct partition is this broker's replica of one partition, and struct partitions has all
+ * replicas of one loop.
  *
  * Loop:   the serving loop that owns the partitions (node/partition_id.h).
- * Memory: a partition is loaded when it is first used, or at once if it has other replicas. A pointer to it is valid until the callback
- *         returns; a caller that waits keeps its id.
- * Order:  the loop writes all appends of one turn, the pool syncs those that must be on disk, then the loop responds. With acks=all, the
- *         high watermark rises before the response is sent. An append wakes the waiting followers. A rise of the high
- *         watermark wakes the waiting consumers at once, and reaches the followers with their next response.
+ * Memory: a partition is loaded from the disk when it is first used, or at once if it has other replicas. A
+ *         pointer to a partition is valid only until the loop's current callback returns. So a caller that
+ *         waits keeps the partition's id instead.
+ * Order:  the loop writes all appends of one turn, then the thread pool syncs those that must be on disk, and
+ *         then the loop responds. With acks=all, the high watermark rises before the response is sent. An
+ *         append wakes the followers' waiting fetches. A rise of the high watermark wakes the waiting
+ *         consumers at once, and reaches the followers with their next response.
  * Always: 1. high watermark <= log end; on the leader also log start <= high watermark
- *         2. with log.durable, high watermark <= what is on disk; if it was just set, consumers wait until that holds
- *         3. the high watermark of a partition never moves back while this process leads it */
+ *         2. with log.durable, high watermark <= what is on disk; if log.durable was just set, consumers wait
+ *            until that holds
+ *         3. the high watermark of a partition never moves back while this process leads the partition */
 #pragma once
 #include "base/containers/list.h"
 #include "base/pool.h"
@@ -24,95 +29,128 @@ struct partition;
 
 /* ---- start and stop (partitions.c, follow_metadata.c) ---- */
 
-struct partitions *partitions_new(struct serving_loop *owner); /* owner->store exists */
+struct partitions *partitions_new(struct serving_loop *owner); /* owner->store must exist already. */
 void partitions_on_new_image(struct partitions *ps, const struct published *old, const struct published *now);
-/* True once an image shows this process as registered. Older images show what the previous process led. */
+/* Returns true once a metadata image shows this process as a registered broker. Older images still show what
+ * the previous process led. */
 bool partitions_registered(const struct partitions *ps);
-/* Stops following, and ends all waits for the high watermark: followers can't fetch from a broker that stops, so the stop would
- * otherwise wait for the timeouts of producers. */
+/* Stops fetching from leaders, ends all waits for the high watermark, and then completes `call`. Followers
+ * can't fetch from a broker that stops, so without this the stop would wait for the timeouts of the
+ * producers' requests. */
 void partitions_stop_replication(struct partitions *ps, struct msg *call);
-void partitions_close(struct partitions *ps, struct msg *call); /* all logs; after log_storage_stop() */
-void partitions_drop(struct partitions *ps);                    /* after its loop has ended */
+/* Closes all logs. Call it after log_storage_stop(). */
+void partitions_close(struct partitions *ps, struct msg *call);
+/* Call it after the serving loop has ended. */
+void partitions_drop(struct partitions *ps);
 
 /* ---- finding a partition (partitions.c) ---- */
 
-/* Loading a partition reads its files, and its first append creates them. The pool does both. So ask partition_is_ready() first, and if
- * it isn't, call partition_prepare(). That returns `call` whether it has succeeded or not: partition_find() has the result,
- * and the log isn't lent at that moment. A partition is also ready if there is nothing to wait for: it is offline, or this broker has no
- * replica of it. */
+/* Returns true if the partition can be used without waiting for the disk. A partition isn't ready until it is
+ * loaded, and for appending, until its files are created. The thread pool does both. A partition is also
+ * ready if there is nothing to wait for: it is offline, or this broker has no replica of it.
+ *
+ * If the partition isn't ready, call partition_prepare(), which completes `call` whether it has succeeded or
+ * not. partition_find() then has the result, and at that moment no job of the pool has borrowed the log. */
 bool partition_is_ready(struct partitions *ps, const struct partition_id *id, enum partition_use use);
 void partition_prepare(struct partitions *ps, const struct partition_id *id, enum partition_use use,
                        struct msg *call);
 
-/* Finds a partition that this node leads. Never waits: one that isn't loaded counts as not led, and the log may be lent (log.h).
- * E_UNKNOWN_TOPIC_OR_PARTITION, E_NOT_LEADER_OR_FOLLOWER, E_KAFKA_STORAGE_ERROR */
+/* Finds a partition that this node leads. Never waits: a partition that isn't loaded counts as not led, and a
+ * job of the thread pool may have borrowed the partition's log (log_is_lent() in log.h). The errors are
+ * E_UNKNOWN_TOPIC_OR_PARTITION, E_NOT_LEADER_OR_FOLLOWER and E_KAFKA_STORAGE_ERROR. */
 enum err partition_find(struct partitions *ps, const struct partition_id *id, struct partition **out);
-/* The same, but also finds a partition that this node follows. */
+/* Like partition_find(), but also finds a partition that this node follows. */
 enum err partition_find_replica(struct partitions *ps, const struct partition_id *id, struct partition **out);
-struct partition *partition_find_loaded(struct partitions *ps, const struct partition_id *id); /* or NULL */
+/* Returns the partition, whatever its role, or NULL if it isn't loaded. */
+struct partition *partition_find_loaded(struct partitions *ps, const struct partition_id *id);
 
 /* ---- a partition's state (partitions.c) ---- */
 
 const struct partition_id *partition_id(const struct partition *p);
-int64_t partition_start(const struct partition *p);       /* the first offset that clients can read */
-int64_t partition_local_start(const struct partition *p); /* the first one on this broker's disk */
+/* Returns the first offset that clients can read, which may be in tiered storage. */
+int64_t partition_start(const struct partition *p);
+/* Returns the first offset on this broker's disk. */
+int64_t partition_local_start(const struct partition *p);
 int64_t partition_end(const struct partition *p);
-int64_t partition_synced(const struct partition *p); /* the records before it are on disk */
-int64_t partition_size(const struct partition *p);   /* bytes on this broker's disk */
-/* The log's purge offset (log/clean/purges.h). */
+/* Returns the offset below which all records are synced to the disk. */
+int64_t partition_synced(const struct partition *p);
+int64_t partition_size(const struct partition *p); /* bytes on this broker's disk */
+/* Returns the log's purge offset: from that offset on, compaction has removed no tombstone or transaction
+ * marker (log/clean/purges.h). */
 int64_t partition_purged_below(const struct partition *p);
-/* This leader, its followers and the backup all have the records before this offset (purge_wait.c). 0 unless the topic is compacted. */
+/* Returns the offset below which this leader, its followers and the backup all have the records
+ * (purge_wait.c). Returns 0 unless the topic is compacted. */
 int64_t partition_copied_below(const struct partition *p);
 const struct log_config *partition_settings(const struct partition *p);
 const struct epochs *partition_leader_epochs(const struct partition *p);
 const struct producers *partition_producers(const struct partition *p);
-const struct ranges *partition_damage(const struct partition *p); /* the offsets that it can't serve */
-bool partition_is_verified(const struct partition *p);            /* log/manifest.h */
+/* Returns the offsets that this replica can't serve, because they are damaged on its disk. */
+const struct ranges *partition_damage(const struct partition *p);
+/* Returns true if a manifest proves the log to be complete (log/manifest.h). */
+bool partition_is_verified(const struct partition *p);
 int64_t partition_oldest_transaction_ms(const struct partition *p, int64_t now_ms);
 struct log *partition_log(const struct partition *p); /* only for broker/data and for tests */
 const struct replication *partition_replication(const struct partition *p); /* role, epochs, ISR */
 int64_t partition_hw(const struct partition *p);
-/* The last stable offset. Below it no transaction is open and all markers are replicated. Consumers with
- * isolation.level=read_committed read only up to there. */
+/* Returns the last stable offset. Below that offset no transaction is open, and all markers are replicated.
+ * Consumers with isolation.level=read_committed read only up to there. */
 int64_t partition_last_stable(const struct partition *p);
-bool partition_leader_throttled(const struct partition *p); /* by leader.replication.throttled.replicas */
-/* True if balancer.bytes.per.second applies to that follower's fetch (move.c). */
+/* Returns true if leader.replication.throttled.replicas names this replica. */
+bool partition_leader_throttled(const struct partition *p);
+/* Returns true if the throttle balancer.bytes.per.second applies to that follower's fetch from `offset`,
+ * because the fetch copies old records for a move of the balancer (move.c). */
 bool partition_is_backlog(const struct partition *p, int32_t follower, int64_t offset);
-/* Compares the leader epoch that a client sent, or -1, with the partition's.
- * E_FENCED_LEADER_EPOCH: older than ours; E_UNKNOWN_LEADER_EPOCH: newer */
+/* Compares the leader epoch that a client has sent with the partition's. Returns E_FENCED_LEADER_EPOCH if the
+ * client's epoch is older, and E_UNKNOWN_LEADER_EPOCH if it is newer. The epoch -1 always passes. */
 enum err partition_epoch_check(const struct partition *p, int32_t current_leader_epoch);
-/* Where the records of a leader epoch end (OffsetForLeaderEpoch). The current epoch counts even if it has no records yet.
- * The result's epoch is -1 if nothing is known. */
+/* Returns where the records of a leader epoch end, for OffsetForLeaderEpoch. The current epoch counts even if
+ * it has no records yet. The result's epoch is -1 if nothing is known. */
 struct epoch_end partition_epoch_end(const struct partition *p, int32_t epoch);
-/* Compares a follower's claim with this leader's. */
+/* Compares a follower's fetch offset and last epoch with this leader's log. The result says whether the two
+ * logs match or diverge, or whether the offset is out of range (log/follow.h). */
 struct follow_answer partition_answer_follower(const struct partition *p, int32_t replica, int64_t offset,
                                                int32_t last_epoch);
-/* The records before `offset` were deleted on purpose, so an unverified log that starts there hasn't lost any. */
+/* Notes that the records before `offset` were deleted on purpose. So if an unverified log starts at that
+ * offset, it hasn't lost its first segments. */
 void partition_note_deleted(struct partition *p, int64_t offset);
-int64_t partition_confirmed_start(const struct partition *p); /* as in struct follow_source */
-/* True while the log may have lost its first segments, which another replica has. No reader may move on to its start yet. */
+/* Returns the offset before which the records are known to have been deleted on purpose. That is below the
+ * log's start only if the log is unverified, and may have lost files. */
+int64_t partition_confirmed_start(const struct partition *p);
+/* Returns true while the log may have lost its first segments, which another replica may still have. Until
+ * that is settled, no reader may skip ahead to the log's start. */
 bool partition_start_is_unconfirmed(const struct partition *p);
-/* True if this leader may tell a client that the partition ends before `offset` (replication.h). If not, waiting fetches are woken
- * when it may. */
+/* Returns true if this leader may tell a client that the partition ends before `offset`. For that, the
+ * followers must first confirm that this broker still leads (replication_confirm_end()). If it returns false,
+ * the waiting fetches are woken when the confirmation has come. */
 bool partition_confirm_end(struct partitions *ps, struct partition *p, int64_t offset, int64_t valid_ms);
 
 /* ---- a leader writes (commit.c) ---- */
 
-/* Appends record batches in the current leader epoch, and sets a->leader_epoch. If a->flush_due is set, a flush has begun. A caller that
- * responds without waiting for the high watermark has to wait for that flush.
- * Errors: those of log_append(). E_KAFKA_STORAGE_ERROR also if damage may hide the producer's last batch. */
+/* Appends record batches in the current leader epoch, and sets a->leader_epoch. If a->flush_due is set
+ * afterwards, a sync of the log has begun. A caller that responds without waiting for the high watermark must
+ * then wait for that sync.
+ *
+ * The errors are those of log_append(). E_KAFKA_STORAGE_ERROR is also returned if damage in the log may hide
+ * the producer's last batch. */
 enum err partition_append(struct partitions *ps, struct partition *p, struct log_append *a);
-/* Call it with the result of each batch of a Produce request, also E_OK. Returns the error for the producer. */
+/* Call it with the result of each batch of a Produce request, also with E_OK. Returns the error to send to
+ * the producer. That is `err`, except that OUT_OF_ORDER_SEQUENCE_NUMBER becomes an error that producers
+ * retry, as long as the gap in the sequence isn't certain. */
 enum err partition_note_produce(struct partition *p, enum err err);
-/* How long a producer pauses after such an append, because the disk is behind (storage/back_pressure.h). */
+/* Returns how long a producer must pause after appending `appended` bytes, because the disk is behind
+ * (storage/back_pressure.h). */
 int32_t partition_pause_ms(const struct partition *p, size_t appended);
-bool partition_floods_disk(const struct partition *p); /* see write_back_is_flooded_by() */
-/* Returns `call`, which may be NULL, when the records that the log has now are on disk, or the sync has failed, or the partition is gone.
- * partition_synced() tells which. Also for followers. */
+/* Returns true if appends must wait for the disk, and this log itself has at least BLOCK_BYTES unwritten
+ * (write_back_is_flooded_by()). */
+bool partition_floods_disk(const struct partition *p);
+/* Syncs the log of a leader or a follower. Completes `call`, which may be NULL, when the records that the log
+ * has now are on disk, or the sync has failed, or the partition was removed. partition_synced() tells whether
+ * the sync has worked. */
 void partition_flush(struct partitions *ps, struct partition *p, struct msg *call);
-/* True if log.durable was just set, and records below the high watermark aren't on disk yet. */
+/* Returns true if log.durable was just set, and some records below the high watermark aren't on disk yet. */
 bool partition_awaits_first_flush(const struct partition *p);
-/* Deletes the records before `offset`, in all sources. E_OFFSET_OUT_OF_RANGE: it is above the high watermark. */
+/* Deletes the records before `offset`, both on the disk and in tiered storage. Returns E_OFFSET_OUT_OF_RANGE
+ * if `offset` is above the high watermark. */
 enum err partition_delete_records(struct partition *p, int64_t offset);
 
 /* The totals that producers and coordinators have appended while this process led the partition. */
@@ -120,35 +158,45 @@ struct received {
     uint64_t bytes, records;
 };
 struct received partition_received(const struct partition *p);
-struct traffic partition_traffic(struct partition *p);             /* as a leader or a follower (move.c) */
-uint64_t partitions_replicated_bytes(const struct partitions *ps); /* copied from leaders (follower.c) */
+/* Returns the replica's average traffic, as a leader or as a follower (move.c). */
+struct traffic partition_traffic(struct partition *p);
+/* Returns the bytes that this loop has copied from leaders (follower.c). */
+uint64_t partitions_replicated_bytes(const struct partitions *ps);
 
 /* ---- waiting for the followers (waits.c) ---- */
 
-/* `done` runs once, on this loop: E_OK, E_NOT_ENOUGH_REPLICAS_AFTER_APPEND, E_REQUEST_TIMED_OUT, E_NOT_LEADER_OR_FOLLOWER,
- * E_UNKNOWN_TOPIC_OR_PARTITION (the topic was deleted), E_KAFKA_STORAGE_ERROR. */
+/* A request's wait for the followers, for example until the high watermark has passed its records. `done`
+ * runs once, on this loop, with E_OK, E_NOT_ENOUGH_REPLICAS_AFTER_APPEND, E_REQUEST_TIMED_OUT,
+ * E_NOT_LEADER_OR_FOLLOWER, E_UNKNOWN_TOPIC_OR_PARTITION (the topic was deleted) or E_KAFKA_STORAGE_ERROR. */
 struct hw_wait {
     struct list link, all;
     int64_t last_offset;
-    int64_t deadline;        /* loop time */
-    bool ends_below_min_isr; /* it doesn't wait for replicas to return to the ISR */
+    int64_t deadline; /* when the wait times out, by the loop's clock */
+    /* If true, the wait fails when the ISR is below min.insync.replicas, and doesn't wait for replicas to
+     * return. */
+    bool ends_below_min_isr;
     void (*done)(struct hw_wait *w, enum err err);
 };
-/* Waits until the high watermark has passed w->last_offset, and the offsets of earlier waits. */
+/* Calls w->done when the high watermark has passed w->last_offset, and also the offsets of the partition's
+ * earlier waits. */
 void partition_wait_for_hw(struct partitions *ps, struct partition *p, struct hw_wait *w);
-/* Waits until all live replicas have deleted the records before w->last_offset. */
+/* Calls w->done when all live replicas have deleted the records before w->last_offset. */
 void partition_wait_deleted(struct partitions *ps, struct partition *p, struct hw_wait *w);
 
 /* ---- a leader and its followers (isr.c) ---- */
 
-/* The last leader epoch that the replica has stored, and the offset up to which its log is known to be a part of that leader's. */
+/* Returns the last leader epoch that this replica has stored in the epoch journal (followed_epoch.c), and the
+ * offset up to which this replica's log is known to equal the log of that epoch's leader. */
 struct epoch_end partition_followed_epoch(const struct partition *p);
-/* True if Kafka has run up to that epoch, so that nothing is stored. */
+/* Returns true if this broker ran Kafka up to the epoch that partition_followed_epoch() returns, so that the
+ * epoch journal has no start offsets for the replica. */
 bool partition_is_written_by_kafka(const struct partition *p);
-/* A follower fetches from `offset`, so it has all records before it. This is what raises the high watermark.
- * E_NOT_LEADER_OR_FOLLOWER: it isn't a replica, or that process isn't the registered one any more */
+/* Notes that a follower fetches from `offset`, and so has all records before that offset. This is what raises
+ * the high watermark. Returns E_NOT_LEADER_OR_FOLLOWER if that broker has no replica, or if `broker_epoch` is
+ * older than the broker's current registration. */
 enum err partition_on_follower_fetch(struct partitions *ps, struct partition *p, int32_t replica,
                                      int64_t broker_epoch, int64_t log_start, int64_t offset);
-/* Returns the preferred read replica (KIP-392): a live in-sync replica in `rack` that has `offset`, or else this broker. */
+/* Returns the preferred read replica (KIP-392): a live in-sync replica in `rack` that has `offset`, or else
+ * this broker. */
 int32_t partition_nearest_replica(const struct partitions *ps, const struct partition *p, struct slice rack,
                                   int64_t offset);

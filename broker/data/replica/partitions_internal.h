@@ -1,5 +1,7 @@
-/* Declarations shared by the files of replica/. Each file has its own struct inside a partition and inside a loop's partitions. `make
- * tidy` checks that no other file uses its fields. partitions.h has the rules for loops, memory and order. */
+/* Declarations shared by the files of replica/. A file keeps its state in structs of its own: struct
+ * partition_X is part of each partition, and struct loop_X is part of each loop's struct partitions. `make
+ * tidy` checks that no other file uses the fields of these structs. partitions.h has the rules for loops,
+ * memory and order. */
 #pragma once
 #include "base/call.h"
 #include "base/check.h"
@@ -22,32 +24,38 @@ struct partition_commit {
 
 struct partition_followed {
     /* ---- followed_epoch.c's own ---- */
-    struct epochs entry;  /* never empty */
-    int32_t stored_epoch; /* by this partition, since it was loaded; 0: none */
+    /* The leader epochs, with their start offsets, that the epoch journal has for this replica; never
+     * empty. */
+    struct epochs entry;
+    /* The last leader epoch that this partition has stored since it was loaded; 0 if none. */
+    int32_t stored_epoch;
     bool is_storing;
 };
 
 struct partition_waits {
     /* ---- waits.c's own ---- */
-    struct list for_hw;       /* struct hw_wait.link, in order of arrival */
-    struct list for_deletion; /* struct hw_wait.link */
+    /* The waits for the high watermark, in order of arrival (struct hw_wait.link). */
+    struct list for_hw;
+    struct list for_deletion; /* the waits for the followers to delete records (struct hw_wait.link) */
 };
 struct loop_waits {
     /* ---- waits.c's own ---- */
-    struct list all; /* struct hw_wait.all */
+    struct list all; /* the waits of all partitions of the loop (struct hw_wait.all) */
     struct timer timer;
-    int64_t timer_due; /* INT64_MAX: not set */
+    int64_t timer_due; /* INT64_MAX if the timer isn't set */
 };
 
 struct partition_watchers {
     /* ---- watchers.c's own ---- */
-    struct list watches[WATCH_KINDS]; /* struct watch.of_partition: those that haven't seen a change yet */
+    /* The fetches' watches that haven't seen a change yet (struct watch.of_partition). */
+    struct list watches[WATCH_KINDS];
 };
 
 struct partition_read_checks {
     /* ---- read_checks.c's own ---- */
-    int64_t fetched_below;   /* all fetch offsets so far */
-    int64_t refetched_below; /* the same when this period began; 0: it has had its check */
+    int64_t fetched_below; /* all fetch offsets so far were below this offset */
+    /* `fetched_below` as it was when this period began; 0 once the period has had its check. */
+    int64_t refetched_below;
     int64_t period_end_ns;
 };
 struct loop_read_checks {
@@ -57,8 +65,10 @@ struct loop_read_checks {
 
 struct partition_resignation {
     /* ---- isr.c's own ---- */
-    int64_t next_epoch;     /* the first partition epoch in which it may resign again */
-    int64_t next_leader_ms; /* the earliest time at which it may resign as the leader again */
+    /* The first partition epoch in which this replica may ask to leave the ISR again. */
+    int64_t next_epoch;
+    /* The earliest time at which this replica may ask to give up its leadership again. */
+    int64_t next_leader_ms;
 };
 struct loop_isr {
     /* ---- isr.c's own ---- */
@@ -66,7 +76,7 @@ struct loop_isr {
     bool ticking;
     struct timer release;
     bool is_release_due;
-    int shrinks, expansions; /* proposed since the last tick */
+    int shrinks, expansions; /* the changes of ISRs that were proposed since `timer` last fired */
 };
 
 struct partition_gate {
@@ -83,14 +93,17 @@ struct loop_gate {
 
 struct partition_follower {
     /* ---- follower.c's own ---- */
-    int64_t leader_hw, leader_start; /* from the last good response; -1: unknown */
-    int64_t copied_below;            /* likewise: partition_copied_below(); 0: unknown */
-    int64_t asked_start;             /* from ListOffsets, for the next response; -1: none */
-    int64_t probed_below;            /* follow_probe_end() */
-    int32_t supplier;                /* the leader that has sent the last batches, in any epoch */
+    int64_t leader_hw, leader_start; /* from the leader's last good response; -1 if unknown */
+    /* The leader's partition_copied_below(), from its last good response; 0 if unknown. */
+    int64_t copied_below;
+    /* The leader's start offset from a ListOffsets request, for use with the next response; -1 if none. */
+    int64_t asked_start;
+    /* The leader has confirmed this log's doubtful leader epochs up to here (follow_probe_end()). */
+    int64_t probed_below;
+    int32_t supplier; /* the leader that has sent the last batches, in any epoch */
     bool has_supplier;
     bool lags;
-    bool agrees; /* the leader has found no divergence in this epoch */
+    bool agrees; /* true if the leader has found no divergence between the two logs in this leader epoch */
 };
 struct loop_follower {
     /* ---- follower.c's own ---- */
@@ -99,8 +112,10 @@ struct loop_follower {
 
 struct partition_move {
     /* ---- move.c's own ---- */
-    int64_t backlog_end; /* INT64_MAX: not known yet */
-    int32_t target;      /* of the balancer's move; -1: there is none */
+    /* The leader's log end when this broker learned of the balancer's move. Only the records before it are
+     * throttled. INT64_MAX if not known yet. */
+    int64_t backlog_end;
+    int32_t target; /* the broker to which the balancer moves a replica; -1 if there is no such move */
     bool is_throttled, is_joining, is_leaving;
     struct traffic_meter meter;
 };
@@ -112,16 +127,18 @@ struct partition_purge_wait {
 
 struct loop_leaderless {
     /* ---- leaderless.c's own ---- */
-    struct map ids;      /* struct partition_id: those that had no leader at the last look */
-    struct timer repeat; /* set while there are any */
+    /* The partitions (struct partition_id) that had no leader when they were last checked. */
+    struct map ids;
+    struct timer repeat; /* set while `ids` isn't empty */
 };
 
 struct loop_follow_metadata {
     /* ---- follow_metadata.c's own ---- */
     bool has_image;
     bool registered;
-    bool has_stayed_active; /* this broker, from the previous image to the newest */
-    bool maybe_from_backup; /* the newest image may have come from a backup */
+    /* True if this broker has stayed unfenced from the previous metadata image to the newest. */
+    bool has_stayed_active;
+    bool maybe_from_backup; /* true if the newest metadata image may have come from a backup */
 };
 
 struct partition {
@@ -130,18 +147,24 @@ struct partition {
     struct partition_id id;
     struct list link; /* in partitions.loaded */
     struct open_log *open;
-    struct log *log;         /* open_log_current() */
-    int n_truncations;       /* that haven't ended; the partition keeps its role until then */
-    bool throttled_leader;   /* leader.replication.throttled.replicas names it on this broker */
-    bool throttled_follower; /* the same for follower.replication.throttled.replicas */
-    /* The log's start and end when it was loaded. A truncation lowers the end. */
+    struct log *log; /* the result of open_log_current() */
+    /* The truncations that are running; the partition keeps its role until they have ended. */
+    int n_truncations;
+    bool throttled_leader;   /* true if leader.replication.throttled.replicas names this replica */
+    bool throttled_follower; /* true if follower.replication.throttled.replicas names this replica */
+    /* The log's start and end offsets when the log was loaded. A truncation lowers the end. */
     struct offset_range from_disk;
-    uint32_t n_corrections; /* partition_corrections() */
-    int64_t deleted_below;  /* DeleteRecords has named this offset, or another replica starts there */
+    uint32_t n_corrections; /* see partition_corrections() */
+    /* The records before this offset were deleted on purpose: DeleteRecords has named the offset, or another
+     * replica starts there. */
+    int64_t deleted_below;
 
     struct replication rep; /* changed only by the functions of replication.h */
-    bool has_tried_cut;     /* of made-up epochs, since the lag timer last fired */
-    bool was_in_sync;       /* it has been in the ISR since it was loaded; set by follow_metadata.c */
+    /* True if, since the timer for lagging followers last fired, this replica has tried to truncate batches
+     * whose leader epoch is later than its own epoch as the leader. */
+    bool has_tried_cut;
+    /* True if this replica has been in the ISR since it was loaded; set by follow_metadata.c. */
+    bool was_in_sync;
     struct partition_commit commit;
     struct partition_followed followed;
     struct partition_waits waits;
@@ -153,14 +176,15 @@ struct partition {
     struct partition_move move;
     struct partition_purge_wait purge_wait;
     struct following following;      /* fetcher.c */
-    struct damaged_replica *damaged; /* repair.c; NULL as a rule */
-    struct local_tier *local_tier;   /* NULL unless it is tiered */
+    struct damaged_replica *damaged; /* the state of a repair (repair.c); normally NULL */
+    struct local_tier *local_tier;   /* NULL unless the partition is tiered */
 };
 
 struct loop_scatter {
-    struct turns steps;   /* struct shard_turn.link */
-    struct msg next_step; /* posted while there are any */
-    struct turns held;    /* shard.turn.link of those that wait for a disk's backlog to shrink */
+    struct turns steps;   /* the queued steps of long requests (struct shard_turn.link) */
+    struct msg next_step; /* posted while `steps` isn't empty */
+    /* The shards that wait until a disk has caught up with its writes (shard.turn.link). */
+    struct turns held;
     struct msg next_release;
     bool has_next_release;
 };
@@ -174,8 +198,8 @@ struct partitions {
     struct list loaded;
     int n_loaded;
     struct map topics;               /* topic id → struct loaded_topic */
-    struct loaded_topic *last_topic; /* of the last lookup; may be NULL */
-    bool stopping;                   /* since partitions_stop_replication() */
+    struct loaded_topic *last_topic; /* the result of the last lookup in `topics`; may be NULL */
+    bool stopping;                   /* true since partitions_stop_replication() */
 
     struct loop_follow_metadata follow_metadata;
     struct loop_scatter scatter;
@@ -196,74 +220,94 @@ static inline int64_t partitions_now_ms(const struct partitions *ps)
 }
 
 /* partitions.c */
-/* Refuses an append that would wait for the disk, because the preparation has failed or was skipped, and has the pool try again. */
+/* Returns E_OK if an append to the log needn't wait for the disk. If the log's files aren't ready, because
+ * their preparation has failed or was skipped, returns an error and has the thread pool try again. */
 enum err partition_check_prepared(struct partitions *ps, struct partition *p);
 void partition_configure(struct partitions *ps, struct partition *p, struct slice topic);
-/* Ends the partition's waits with `err`, and frees it. The caller has the store delete its log. */
+/* Ends the partition's waiting requests with `err`, and frees the partition. The caller has the store delete
+ * the partition's log. */
 void partition_unload(struct partitions *ps, struct partition *p, enum err err);
 
-/* Truncates or restarts a follower's log, and first sets its records aside if the step says so. Until `call` is returned, nothing may be
- * appended. Afterwards the partition may be gone. */
+/* Truncates a follower's log, or restarts it at another offset, as `step` says. If the step asks for it,
+ * first saves the records in a separate file. Nothing may be appended until `call` is completed. By then the
+ * partition may have been removed. */
 void partition_truncate(struct partitions *ps, struct partition *p, const struct follow_step *step,
                         enum err *result, struct msg *call);
 
 /* follow_metadata.c */
-/* False until this process is registered in the image. Before that, the image shows what the last process led. */
+/* Returns false until the metadata image shows this process as registered. Before that, the image shows what
+ * the last process led. */
 bool partitions_is_image_current(const struct partitions *ps);
-/* Returns NULL if the newest image no longer has the partition. */
+/* Returns the partition's metadata, or NULL if the newest image no longer has the partition. */
 const struct image_partition *partition_in_image(const struct partitions *ps, const struct partition *p);
-/* Applies role, epochs and ISR from the newest image to a loaded partition, if the image still has it. */
+/* Applies the role, the epochs and the ISR from the newest metadata image to a loaded partition, if the image
+ * still has the partition. */
 void partition_apply_metadata(struct partitions *ps, struct partition *p);
 
 /* followed_epoch.c */
 void followed_epoch_load(struct partitions *ps, struct partition *p);
 void followed_epoch_drop(struct partition *p);
-int64_t followed_epoch_probe_end(const struct partition *p); /* follow_probe_end() */
+/* Returns the first offset whose leader epoch the epoch journal doesn't confirm, or -1 if there is none
+ * (follow_probe_end()). */
+int64_t followed_epoch_probe_end(const struct partition *p);
 struct log_summary;
 void followed_epoch_summarize(const struct partition *p, struct log_summary *out);
 bool partition_owes_epoch(const struct partition *p, int32_t leader_epoch);
-void followed_epoch_store(struct partitions *ps, struct partition *p, struct msg *call); /* by its rule 2 */
-/* Has a leader store the epoch if it owes it, and lets it go on if it doesn't. */
+/* Writes the current leader epoch's start offset to the epoch journal, and completes `call`, which may be
+ * NULL. Rule 2 of followed_epoch.c says when a replica may do that. */
+void followed_epoch_store(struct partitions *ps, struct partition *p, struct msg *call);
+/* A leader commits nothing until it has stored its leader epoch in the epoch journal. Starts that write if it
+ * is still due, and otherwise lets the leader commit. */
 void followed_epoch_check_leader(struct partitions *ps, struct partition *p);
 
 /* commit.c */
-/* Other sources keep their records. Only a client's request may delete those, and no replica's start. */
+/* Deletes the records before `offset` from this broker's log, but not from tiered storage. Only a client's
+ * request may delete tiered records; another replica's start offset may not. */
 enum err partition_delete_local_records(struct partition *p, int64_t offset);
-/* Raises the high watermark if it can. Called after the log grew, was synced, or (a follower's) was truncated. */
+/* Raises the high watermark if possible. Call it after the log has grown or was synced, and after a
+ * follower's log was truncated. */
 void partition_advance_hw(struct partitions *ps, struct partition *p);
-/* Notifies waiting requests and fetches. */
+/* Tells the waiting requests and fetches that the high watermark has risen. */
 void partition_hw_rose(struct partitions *ps, struct partition *p);
 
 /* waits.c */
 void waits_init(struct partitions *ps);
 void waits_init_partition(struct partition *p);
-void waits_isr_changed(struct partition *p); /* or min.insync.replicas */
+void waits_isr_changed(struct partition *p); /* Call it when the ISR or min.insync.replicas has changed. */
 void waits_hw_rose(struct partition *p);
 void waits_follower_fetched(struct partition *p);
-void waits_end(struct partition *p, enum err err); /* also ends the waits at the transaction gate */
+/* Ends all waits of the partition with `err`, including those at the transaction gate
+ * (transaction_gate.h). */
+void waits_end(struct partition *p, enum err err);
 void waits_stop(struct partitions *ps);
 
 /* watchers.c */
 void watchers_init_partition(struct partition *p);
 void watchers_wake_consumers(struct partition *p);
 void watchers_wake_followers(struct partition *p);
-void watchers_wake_all(struct partition *p); /* must precede the partition's end */
+void watchers_wake_all(struct partition *p); /* Must be called before the partition is freed. */
 
 /* isr.c */
 void isr_init(struct partitions *ps);
-void isr_start_lag_timer(struct partitions *ps); /* starts the periodic check for lagging followers */
+void isr_start_lag_timer(struct partitions *ps); /* Starts the periodic check for lagging followers. */
 void isr_stop(struct partitions *ps);
-void isr_admit_followers(struct partitions *ps, struct partition *p); /* that have caught up meanwhile */
-/* Call it whenever this replica holds its partition up. It then leaves the ISR, if the other replicas can go on without it. */
+/* Proposes a larger ISR if followers have caught up meanwhile. */
+void isr_admit_followers(struct partitions *ps, struct partition *p);
+/* Asks the controller to take this replica out of the ISR, if the other replicas can go on without it. Call
+ * it whenever this replica holds its partition up, for example because its disk is full. */
 void isr_resign(struct partitions *ps, struct partition *p);
-/* Proposes the ISR if a witness is outside of it (replication.h). The first does so at once only if records wait for that, so that idle
- * partitions don't delay a failover. */
+/* The high watermark waits for a follower that the controller has taken out of the ISR (a "witness", rule 8
+ * of replication.h), until the leader has proposed an ISR without that follower. Both functions make that
+ * proposal if it is due. isr_release_witnesses() does so at once. isr_check_witnesses() does so at once only
+ * if records are waiting to be committed, and otherwise later, so that idle partitions don't delay a
+ * failover. */
 void isr_check_witnesses(struct partitions *ps, struct partition *p);
 void isr_release_witnesses(struct partitions *ps, struct partition *p);
 
 /* leaderless.c */
 void leaderless_init(struct partitions *ps, uint64_t seed);
-/* Call it when the metadata of a replica has changed, whether it is loaded or not. */
+/* Reports the replica's log to the controller if the partition has no leader. Call it when the metadata of a
+ * replica has changed, whether the replica is loaded or not. */
 void leaderless_check(struct partitions *ps, const struct image_topic *topic,
                       const struct image_partition *ip);
 void leaderless_stop(struct partitions *ps);
@@ -273,7 +317,8 @@ void leaderless_drop(struct partitions *ps);
 void transaction_gate_init(struct partitions *ps, uint64_t seed);
 void transaction_gate_init_partition(struct partition *p);
 void transaction_gate_appended(struct partitions *ps, struct partition *p, const struct log_append *a);
-/* Call it in a new leader epoch, and when the partition is unloaded. */
+/* Ends all waits at the partition's transaction gate with `err`. Call it in a new leader epoch, and when the
+ * partition is unloaded. */
 void transaction_gate_end(struct partition *p, enum err err);
 int transaction_gate_count(const struct partitions *ps);
 
@@ -287,7 +332,10 @@ void move_apply_metadata(struct partition *p, const struct image_topic *topic,
 int32_t move_limit_min_isr(const struct image_topic *topic, const struct image_partition *ip,
                            int32_t setting);
 void move_note_leader_end(struct partition *p, int64_t end);
-void move_count_traffic(struct partition *p, size_t bytes); /* that were appended just now */
-/* The partition is being reassigned, and this replica isn't in the ISR. */
-void move_bar_new_replicas(struct partition *p); /* before the leader proposes an ISR */
+/* Counts bytes that were appended just now towards the replica's traffic. */
+void move_count_traffic(struct partition *p, size_t bytes);
+/* Keeps a reassignment's new replicas out of the ISR while the move must not end (local_tier_delays_move()).
+ * Call it before the leader proposes an ISR. */
+void move_bar_new_replicas(struct partition *p);
+/* Returns true if the partition is being reassigned, and this replica isn't in the ISR. */
 bool move_is_joining(const struct partition *p);

@@ -1,15 +1,18 @@
-/* The door to a partition's records. Code outside broker/data reads them only here, whichever source has them (sources/source.h).
+/* Reads a partition's records, by offset or by time, whether they are on the broker's disk or in tiered
+ * storage (sources/source.h). Code outside broker/data reads records only through this header.
  *
- * A function with a reader responds at once, or returns E_PENDING and calls resume() later. By then the log is back from the pool, its
- * index is rebuilt, its bytes are in the page cache, or the bucket has had up to a second. Anything else may have changed too, so the caller
- * looks for its partition again, and begins anew:
+ * A function that takes a struct record_reader either has its result at once, or returns E_PENDING and calls
+ * the reader's resume() later. By then the reason for the wait is over: the thread pool has given the log
+ * back, an index is rebuilt, the bytes are in the page cache, or the bucket has had up to a second. Anything
+ * else may have changed too. So the caller looks up its partition again, and begins anew:
  *
  *     partition_find() ─► records_find() ─► records_copy(), records_walk() or records_process()
  *            ▲                  │                 │
  *            └──── resume() ◄───┴─── E_PENDING ───┘
  *
- * Loop:   the partition's. Nothing here waits for a disk or the bucket.
- * Memory: a reader is lent while it is pending. A range that was found holds its file until it is passed on, or dropped.
+ * Loop:   the partition's serving loop. No function here blocks on a disk or on the bucket.
+ * Memory: a reader must stay valid while it is pending. A range that was found keeps its file open until the
+ *         range is passed on, or dropped.
  * Always: 1. a reader does one thing at a time
  *         2. damage that a reader finds is noted for repair, unless the log may have been truncated since */
 #pragma once
@@ -19,75 +22,95 @@
 #include "log/read.h"
 
 struct record_reader;
-/* Runs in the pool. `batches` are whole and intact, and valid for this call. `codecs` is NULL unless the reader `decompresses`. */
+/* The callback of records_process(), which runs in the thread pool. `batches` are whole and intact, and valid
+ * only during the call. `codecs` is NULL unless the reader's field `decompresses` is set. */
 typedef void (*records_fn)(struct record_reader *r, struct slice batches, struct codec_cache *codecs);
 
 struct record_reader {
-    /* Set by the caller, who zeroes the rest. */
+    /* The caller sets the fields from here to `is_canceled`, and zeroes the others. */
     struct serving_loop *owner;
     void (*resume)(struct record_reader *r);
-    uint64_t user; /* whose turns it takes at the unpacker, and at the bucket */
-    /* If set, records_find() returns E_LENT while the pool has the log, because that may take long. */
+    /* The user for whom the records are read; users take turns at decompressing and at downloading. */
+    uint64_t user;
+    /* Set this if other work waits behind this reader. records_find() then returns E_LENT, instead of
+     * waiting, while a job of the thread pool has the log, because that may take long. */
     bool has_others_waiting;
-    bool decompresses; /* records_process() runs at the unpacker, and has codecs */
-    /* Loop time after which a search, or a wait for the bucket, gives up. 0: never, and not even if the bucket fails. */
+    /* If true, records_process() runs in the pool's queue for decompression, and its callback gets codecs. */
+    bool decompresses;
+    /* The time, by the loop's clock, after which a search or a wait for the bucket gives up. With 0 the
+     * reader never gives up, not even if the bucket fails. */
     int64_t deadline;
-    atomic_bool is_canceled; /* any loop may set it */
+    atomic_bool is_canceled; /* any loop may set this flag, to cancel the reader */
 
     /* Results. */
     struct log_range range;
-    /* For resume(): E_OK, E_KAFKA_STORAGE_ERROR, or E_REQUEST_TIMED_OUT if it is canceled or too late. */
+    /* The result of the wait, for resume(): E_OK, E_KAFKA_STORAGE_ERROR, or E_REQUEST_TIMED_OUT if the reader
+     * was canceled or has passed its deadline. */
     enum err err;
 
     /* ---- records.c's own ---- */
     bool is_pending;
     struct read_job job;
     struct unpack_job unpack;
-    const struct record_source *source; /* of `range` */
+    const struct record_source *source; /* the source that `range` comes from */
     struct log_search search;
-    int n_searched;      /* sources */
-    int64_t local_start; /* when the search began */
-    struct log_at best;  /* what they have found */
+    int n_searched;      /* how many sources of records the search has finished */
+    int64_t local_start; /* the local log's start offset when the search began */
+    struct log_at best;  /* the best result of the sources that were searched so far */
     struct partition_id id;
-    uint32_t truncations; /* of the log, when processing began */
+    uint32_t truncations; /* the log's count of truncations when records_process() began */
     records_fn process;
     void (*processed)(struct record_reader *r);
 };
 
 bool records_are_pending(const struct record_reader *r);
-/* E_PENDING: the partition is being loaded, or the pool has its log. */
+/* Returns E_PENDING, and calls r->resume() later, if the partition is being loaded or a job of the thread
+ * pool has its log. */
 enum err records_await_partition(struct record_reader *r, const struct partition_id *id);
 
-/* Sets r->range to the batches from `offset` on; it has no file if there are none. Errors: as for log_read(), but never E_COLD, and as
- * for resume(). */
+/* Sets r->range to the batches from `offset` on. The range has no file if there are no such batches. The
+ * errors are E_PENDING, those of log_read() except E_COLD, and those listed at record_reader.err. */
 enum err records_find(struct record_reader *r, const struct partition *p, int64_t offset,
                       const struct log_limits *limits);
 
-/* These two drop the range, which must have a file. E_CORRUPT_MESSAGE: they have met a damaged batch. */
-/* Replaces the content of `to` by the range's whole batches. It checks only the CRC of the first, so that the call is short. */
+/* records_copy() and records_walk() read r->range, which must have a file, and then drop the range. They
+ * return E_CORRUPT_MESSAGE if they meet a damaged batch. */
+/* Replaces the content of `to` by the whole batches in r->range. Checks only the CRC of the first batch, so
+ * that the call is short. */
 enum err records_copy(struct record_reader *r, const struct partition *p, struct bytes *to);
 enum err records_walk(struct record_reader *r, const struct partition *p, log_header_fn each, void *arg);
 
-/* The pool shortens the range to its first intact batches, and passes them to `process`. Then `done` runs, with the range still there. Or
- * the range is dropped, and r->err says why: E_CORRUPT_MESSAGE (the first batch is damaged), E_OFFSET_NOT_AVAILABLE (it may have been
- * truncated meanwhile), or an error as for resume(). */
+/* Processes the batches of r->range in the thread pool. The pool shortens the range to the intact batches at
+ * its beginning, and passes these to `process`. Then `done` runs, and r->range is still set. After a failure
+ * the range is dropped instead, and r->err says why: E_CORRUPT_MESSAGE if the first batch is damaged,
+ * E_OFFSET_NOT_AVAILABLE if the log may have been truncated meanwhile, or an error listed at
+ * record_reader.err. */
 void records_process(struct record_reader *r, const struct partition *p, records_fn process,
                      void (*done)(struct record_reader *r));
 
-enum { LARGEST_TIMESTAMP = -3 }; /* the number is that of ListOffsets */
-/* Finds the first record at or after a timestamp, among those before `up_to`. at->offset is -1 if there is none. After E_PENDING the same
- * call continues the search. Errors: as for resume(). */
+/* Asks for the record with the largest timestamp; the same number as in ListOffsets. */
+enum { LARGEST_TIMESTAMP = -3 };
+/* Finds the first record whose timestamp is at least `timestamp`, among the records before the offset
+ * `up_to`. Sets at->offset to -1 if there is no such record. After E_PENDING, the same call continues the
+ * search. The other errors are those listed at record_reader.err. */
 enum err records_search(struct record_reader *r, const struct partition *p, int64_t timestamp, int64_t up_to,
                         struct log_at *at);
-void records_end_search(struct record_reader *r); /* before the next one */
+void records_end_search(struct record_reader *r); /* Call it before the reader begins another search. */
 
-/* records_find() without its waiting. It is for a Fetch, which must respond for its other partitions meanwhile, and on another loop.
- * E_COLD: start a read job for *out first. E_PENDING: call partition_prepare() first. E_REMOTE: the records are being downloaded;
- * watch the partition (watchers.h), and also ask again from time to time. */
+/* Like records_find(), but leaves the waiting to the caller. A Fetch needs that, because it must respond for
+ * its other partitions meanwhile, and on another loop. Three errors say what to wait for:
+ * - E_COLD: the bytes aren't in the page cache. Start a read job for *out first.
+ * - E_PENDING: call partition_prepare() first.
+ * - E_REMOTE: the records are being downloaded. Watch the partition (watchers.h), and also ask again from
+ *   time to time. */
 enum err records_try_find(const struct partition *p, uint64_t user, int64_t offset,
                           const struct log_limits *limits, struct log_range *out);
-bool records_are_ready(const struct partition *p, int64_t offset); /* false: expect E_PENDING */
-/* As log_retention_used(), just after records_find() has found records. age_ms: of the first local record from `offset` on. */
+/* Returns false if a read at `offset` would probably have to wait, and return E_PENDING. */
+bool records_are_ready(const struct partition *p, int64_t offset);
+/* Returns how near retention is to deleting the record at `offset`, in thousandths, as log_retention_used()
+ * does. Call it just after records_find() has found records. `age_ms` is the age of the first record from
+ * `offset` on that is on this broker's disk. */
 int partition_retention_used(const struct partition *p, int64_t offset, int64_t age_ms, int64_t now_ms);
-/* True if a reader must not pass over the offset, because its records may be lost (log/damage/gaps.h). */
+/* Returns true if a reader must not skip a gap at `offset`, because the gap may be lost records and not the
+ * work of compaction (log/damage/gaps.h). */
 bool records_may_be_lost(const struct partition *p, int64_t offset, bool is_for_consumer);

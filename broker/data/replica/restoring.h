@@ -1,14 +1,20 @@
-/* A leader fills a partition for `weir restore`. It keeps no state for that: each request names the goal, and the log shows what is
- * still to do. So requests may be lost, late or repeated, and go to one leader after another.
+/* Lets a partition's leader append the batches that `weir restore` sends from a backup, at their original
+ * offsets. Until the restore has finished and "opens" the topic, clients are refused.
  *
- * Loop:   the partition's.
- * Always: 1. only a topic with restore.point changes
- *         2. a batch is appended only if it begins at the log's end. Followers copy it as any other
- *         3. only a log without records begins anew, and only at a higher offset */
+ * The leader keeps no state for a restore: each request names the offsets that the partition must get (the
+ * goal), and the log shows what is still to do. So requests may be lost, late or repeated, and may go to one
+ * leader after another.
+ *
+ * Loop:   the partition's serving loop.
+ * Always: 1. only a topic with the setting restore.point is changed
+ *         2. a batch is appended only if it begins at the log's end. Followers copy such a batch like any
+ *            other
+ *         3. only a log without records is restarted at another offset, and only at a higher offset */
 #pragma once
 #include "broker/data/replica/partitions.h"
 
-/* The error for a client, who retries after it. Other nodes are served. */
+/* Returns an error that clients retry if the partition is still being restored, and otherwise E_OK. Requests
+ * of other nodes are served without this check. */
 static inline enum err partition_check_open(const struct partition *p)
 {
     return partition_settings(p)->restoring ? E_NOT_LEADER_OR_FOLLOWER : E_OK;
@@ -22,10 +28,14 @@ static inline enum err partition_find_open(struct partitions *ps, const struct p
     return err ? err : partition_check_open(*out);
 }
 
-/* Takes a step towards having the offsets of `goal`, and after them a marker for each open transaction. `batches` have no gaps.
- * E_INVALID_RECORD: they do, or are invalid otherwise. E_POLICY_VIOLATION: the topic was opened before it had the offsets.
- * E_NOT_LEADER_OR_FOLLOWER while the log begins anew, E_NOT_ENOUGH_REPLICAS, or an error of partition_append(). */
+/* Takes one step of a restore, towards a log that has the offsets `goal`, followed by a marker for each open
+ * transaction. `batches` must have no gaps between their offsets. The errors:
+ * - E_INVALID_RECORD: the batches have gaps, or are invalid otherwise.
+ * - E_POLICY_VIOLATION: the topic was opened to clients before the log had the offsets.
+ * - E_NOT_LEADER_OR_FOLLOWER: the log is being restarted at the goal's first offset.
+ * - E_NOT_ENOUGH_REPLICAS, or an error of partition_append(). */
 enum err partition_restore(struct partitions *ps, struct partition *p, struct offset_range goal,
                            struct slice batches);
-/* True if the ISR has reached the goal, and the leader's disk too. */
+/* Returns true if all replicas in the ISR have the offsets `goal`, and the leader has synced them to its
+ * disk. */
 bool partition_is_restored(const struct partition *p, struct offset_range goal);

@@ -1,30 +1,39 @@
-/* One request, many partitions, several serving loops: takes a request's partitions to the loops that own them, and comes back to the
- * request's loop when all have finished. A shard is the part of a request that one loop gets. A pass is one trip there and back. The
- * shard of the request's own loop runs in the same turn, on the same thread.
+/* A request may name many partitions, which different serving loops own. A "scatter" takes the request's
+ * partitions to the loops that own them, and comes back to the request's loop when all these loops have
+ * finished.
  *
- *   scatter_add() per partition → scatter_send() ─► owner: prepare, each(item) …, pass(shard) ─► shard_return() ─► done()
+ * An "item" is one partition of the request. A "shard" is the items that one loop gets, and that loop is the
+ * shard's owner. A "pass" is one trip to the owners and back. The shard of the request's own loop runs in the
+ * same turn, on the same thread.
  *
- * Loop:   scatter_*() on the request's loop; each(), pass() and shard_return() on the shard's owner.
- * Steps:  a shard first waits until the pool has prepared all its partitions (partition_prepare()). One with many items takes several
- *         callbacks, so that its loop serves others in between.
- * Memory: all from the request's arena; on its owner, from the shard's. Only loops that take part have a shard. Items are embedded in the
- *         handler's own structs and lent until done().
- * Limit:  once the request has exceeded its memory, the remaining items get E_NOMEM instead of each(), and the request fails
- *         without done(), unless must_finish is set.
- * Order:  two scatters of one connection reach a partition in the order of their scatter_send(). The items of a shard keep the order
- *         in which they were added. done() runs once for each scatter_send(), and never inside it. */
+ *     the request's loop:  scatter_add() for each partition ─► scatter_send()                   done()
+ *                                                                 │                               ▲
+ *     each owner:          load the partitions ◄──────────────────┘                               │
+ *                            └─► each(item) for all items ─► pass(shard) ─► shard_return() ───────┘
+ *
+ * Loop:   call scatter_*() on the request's loop. each(), pass() and shard_return() run on the shard's owner.
+ * Steps:  a shard first waits until the thread pool has prepared all its partitions (partition_prepare()). A
+ *         shard with many items is processed in several callbacks, so that its loop serves other work in
+ *         between.
+ * Memory: from the request's arena, or on an owner from the shard's arena. Only the loops that take part have
+ *         a shard. Items are embedded in the handler's own structs, and must stay valid until done().
+ * Limit:  once the request has exceeded its memory limit, the remaining items get E_NOMEM instead of each().
+ *         The request then fails without done(), unless `must_finish` is set.
+ * Order:  two scatters of one connection reach a partition in the order of their scatter_send(). The items of
+ *         a shard keep the order in which they were added. done() runs once for each scatter_send(), and
+ *         never inside that call. */
 #pragma once
 #include "broker/node/partition_id.h"
 #include "broker/request/request.h"
 
 struct scatter_item {
-    struct scatter_item *next; /* of its shard */
+    struct scatter_item *next; /* the next item of the same shard */
     struct partition_id id;
     enum err err;               /* the result for this partition */
     struct serving_loop *owner; /* the loop that owns the partition */
 };
 
-/* A step of long work for a shard. */
+/* One step of a request's long work on a serving loop. See shard_await_turn(). */
 struct shard_turn {
     struct list link;
     struct shard *shard;
@@ -34,65 +43,83 @@ struct shard_turn {
 struct shard {
     struct msg call;
     struct scatter *scatter;
-    struct shard *next; /* of its scatter */
+    struct shard *next; /* the next shard of the same scatter */
     struct serving_loop *owner;
     struct scatter_item *first;
     struct scatter_item *last;
-    void *state;                     /* the handler's own: scatter.shard_state_bytes, zeroed */
-    struct arena arena;              /* allocations last as long as the request */
-    int holds;                       /* shard_hold() */
-    struct scatter_item *current;    /* the next one for each() */
-    struct scatter_item *unprepared; /* the next one to prepare */
+    /* Zeroed memory of scatter.shard_state_bytes, for the handler's own use. */
+    void *state;
+    /* Memory for use on the shard's loop, which lasts as long as the request. */
+    struct arena arena;
+    int holds;                       /* the count of shard_hold() and shard_release() */
+    struct scatter_item *current;    /* the next item for each() */
+    struct scatter_item *unprepared; /* the next item whose partition must be prepared */
     const struct scatter_item *awaited_again;
-    int n_waits;      /* before each() may begin */
+    int n_waits;      /* the waits that must end before each() may begin */
     struct list link; /* in serving_loop.long_shards */
     int n_items;
-    int n_appended;             /* since it last waited for descriptors */
-    struct shard_turn turn;     /* for its next items */
-    struct stopwatch stopwatch; /* its copy of the request's */
+    int n_appended;             /* the items appended since the shard last waited for file descriptors */
+    struct shard_turn turn;     /* the step that processes the shard's next items */
+    struct stopwatch stopwatch; /* the shard's copy of the request's stopwatch */
 };
 
 struct scatter {
     struct request *request;
-    const void *sender; /* the request's connection; only compared */
-    void (*each)(struct shard *shard, struct scatter_item *item); /* may be NULL */
-    /* Runs after all items. It must lead to one shard_return(), at once or later. */
+    const void *sender; /* the request's connection; only compared, never used */
+    /* Called for each partition, on the loop that owns the partition. May be NULL. */
+    void (*each)(struct shard *shard, struct scatter_item *item);
+    /* Called on each loop after all its items. It must lead to exactly one shard_return(), at once or
+     * later. */
     void (*pass)(struct shard *shard);
     void (*done)(struct scatter *s);
-    /* Run pass() and done() even if the request has exceeded its memory, because they free other resources. */
+    /* If true, pass() and done() run even if the request has exceeded its memory limit, because they free
+     * other resources. */
     bool must_finish;
-    enum partition_use use; /* for which the partitions are prepared; FOR_READING unless it is set */
-    bool uses_no_logs;      /* the items only say which loops take part, so nothing is prepared */
-    bool yields_to_disk;    /* an item waits while its log has too much backlog (storage/back_pressure.h) */
-    bool removes_records;   /* its items wait while partitions_hold_removals() is on */
+    enum partition_use use; /* what the partitions are prepared for; FOR_READING by default */
+    /* If true, the items only say which loops take part, and no partition is loaded. */
+    bool uses_no_logs;
+    /* If true, an item waits while its log has too many bytes that aren't on disk
+     * (storage/back_pressure.h). */
+    bool yields_to_disk;
+    bool removes_records; /* if true, the items wait while partitions_hold_removals() is on */
     size_t shard_state_bytes;
     struct shard *shards;
-    struct shard **by_loop; /* by the owner's index; NULL while there is at most one shard */
+    /* The shards, by the index of their serving loop; NULL while there is at most one shard. */
+    struct shard **by_loop;
     int n_shards;
     int pending;      /* shards that haven't returned */
     struct msg empty; /* calls done() if there were no items */
-    void *state;      /* the handler's own */
+    void *state;      /* for the handler's own use */
 };
 
 struct scatter *scatter_new(struct request *r, void (*each)(struct shard *, struct scatter_item *),
                             void (*pass)(struct shard *), void (*done)(struct scatter *));
-/* Sets the item's topic id and loop. item->id.index is set already. */
+/* Sets the item's topic id, and the serving loop that owns the item's partition. item->id.index must be set
+ * already. */
 void scatter_set_destination(const struct request *r, struct scatter_item *item,
                              const struct image_topic *topic);
-void scatter_add(struct scatter *s, struct scatter_item *item); /* after scatter_set_destination() */
-void shard_add(struct shard *shard, struct scatter_item *item); /* the same, when the shard is known */
-struct shard *scatter_shard(struct scatter *s, struct serving_loop *owner); /* makes it if there is none */
-/* Calls the owners of all shards. May be called again once done() has run. */
+/* Call scatter_set_destination() for the item first. */
+void scatter_add(struct scatter *s, struct scatter_item *item);
+/* Like scatter_add(), for a caller that already has the item's shard. */
+void shard_add(struct shard *shard, struct scatter_item *item);
+/* Returns the shard for the loop `owner`, and creates that shard if there is none. */
+struct shard *scatter_shard(struct scatter *s, struct serving_loop *owner);
+/* Sends all shards to their loops. May be called again once done() has run. */
 void scatter_send(struct scatter *s);
-void scatter_send_to_all(struct scatter *s); /* to every loop, items or not */
+/* Like scatter_send(), but calls every serving loop, even one that has no items. */
+void scatter_send_to_all(struct scatter *s);
 void shard_return(struct shard *shard);
-/* For items that wait for an event. A shard begins with one hold, which pass() releases. The last release returns the shard. */
+/* Keeps the shard on its loop, for an item that waits for an event, until shard_release(). A shard begins
+ * with one hold, which pass() releases. The last release calls shard_return(). */
 void shard_hold(struct shard *shard);
 void shard_release(struct shard *shard);
-/* The release of a pass() whose other holds wait for other nodes. The metrics count that time as TIME_REMOTE. */
+/* pass() calls this in place of shard_release() if the shard's other holds wait for other nodes. The metrics
+ * then count the wait as TIME_REMOTE. */
 void shard_await_remote(struct shard *shard);
-void shard_enter_phase(struct shard *shard, enum request_phase phase); /* it arrives in TIME_LOCAL */
-/* Calls `run` later. Users take turns, and the loop's other work waits for one step, however many are queued. */
+/* Sets the phase to which the metrics count the shard's time from now on. A shard arrives in TIME_LOCAL. */
+void shard_enter_phase(struct shard *shard, enum request_phase phase);
+/* Queues one step of long work, and calls `run` for it later. The steps of different users take turns.
+ * However many steps are queued, the loop's other work waits for at most one step. */
 void shard_await_turn(struct shard *shard, struct shard_turn *turn, void (*run)(struct shard_turn *turn));
 
 #define scatter_each_shard(it, s) for (struct shard *it = (s)->shards; it; it = it->next)

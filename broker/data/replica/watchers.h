@@ -1,33 +1,40 @@
-/* Tells a fetch which of its partitions have changed since it read them.
+/* Tells a waiting fetch which of its partitions have changed since the fetch read them. The fetch has a
+ * "watcher", and the watcher has one "watch" for each partition:
  *
- *   read the partition ─► watcher_add() ─► unchanged ─ the partition changes ─► changed ─► watcher_take_changed() ─► read it again
+ *     read the partition ─► watcher_add() ─► the partition changes ─► watcher_take_changed() ─► read again
  *
- * A watch reports one change, so a fetch that doesn't read again costs its partitions nothing more.
+ * A watch reports only one change. So a fetch that doesn't read again causes its partitions no further work.
+ *
  * Loop:   the partitions' serving loop, except for watcher_init().
- * Memory: a watch is lent until it is taken or removed, or its watcher is cleared. It may outlive its partition. */
+ * Memory: a watch must stay valid until it is taken or removed, or its watcher is cleared. A watch may
+ *         outlive its partition. */
 #pragma once
 #include "broker/data/replica/partitions.h"
 
-/* Only watchers.c uses the fields of these two. */
+/* Only watchers.c uses the fields of struct watcher and struct watch. */
 struct watcher {
-    struct list unchanged, changed; /* struct watch.of_watcher */
-    struct msg *waiting;            /* watcher_wait() */
+    /* The watches whose partitions haven't changed, and those whose have (struct watch.of_watcher). */
+    struct list unchanged, changed;
+    struct msg *waiting; /* the call that watcher_wait() has to complete */
 };
 struct watch {
-    struct watcher *watcher; /* NULL: not in use, so a zeroed watch is valid */
+    struct watcher *watcher; /* NULL if the watch isn't in use, so a zeroed watch is valid */
     struct list of_partition, of_watcher;
 };
 
-/* Each kind sees a new high watermark, a new leader epoch, a failed directory, and the unloading of the partition. A
- * follower's watch also sees appends, changes of the ISR, and a DeleteRecords that waits for it. A consumer's also sees the end of a download
- * from the bucket. Neither sees what retention deletes. */
+/* Says which changes of a partition wake a waiting fetch. Both kinds see a new high watermark, a new leader
+ * epoch, a failed directory, and the unloading of the partition. A follower's watch also sees appends,
+ * changes of the ISR, and a DeleteRecords that waits for the follower. A consumer's watch also sees the end
+ * of a download from tiered storage. Neither kind sees that retention deletes records. */
 enum watch_kind { WATCH_CONSUMER, WATCH_FOLLOWER, WATCH_KINDS };
 
 void watcher_init(struct watcher *w);
 void watcher_add(struct watcher *w, struct watch *watch, struct partition *p, enum watch_kind kind);
 bool watch_is_in_use(const struct watch *watch);
-void watch_remove(struct watch *watch);                /* if it is in use */
-struct watch *watcher_take_changed(struct watcher *w); /* NULL: none */
-/* Returns `call` as soon as a watch has changed, unless the watcher is cleared first. One call at a time. */
+void watch_remove(struct watch *watch); /* Does nothing if the watch isn't in use. */
+/* Takes out and returns a watch whose partition has changed, or returns NULL if there is none. */
+struct watch *watcher_take_changed(struct watcher *w);
+/* Completes `call` as soon as one of the watched partitions has changed, unless the watcher is cleared first.
+ * Only one call may wait at a time. */
 void watcher_wait(struct watcher *w, struct msg *call);
 void watcher_clear(struct watcher *w); /* removes all watches */

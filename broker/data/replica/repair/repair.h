@@ -1,16 +1,20 @@
-/* Repairs the damaged replicas of one serving loop, and believes or copies the unverified ones. Both states are
- * reported to the controller, which then prefers other leaders.
+/* Heals the replicas of one serving loop whose logs are damaged or unverified, with the help of the other
+ * replicas. A log is damaged if it can't serve some of its records; the damaged segments are then replaced. A
+ * log is unverified if no manifest proves it complete; the log is then either "believed", which means
+ * accepted as complete, or copied from another replica. Both states are reported to the controller, which
+ * then prefers other replicas as leaders.
  *
- *     repair.c           which replica has the next round, and what is reported
- *     repair_round.h     one round
- *     repair_rules.h     its decisions, and why they are safe
- *     unverified.h       the round of an unverified log, with unverified_rules.h
- *     replica_reader.h   its requests to the other replicas
+ * A "round" is one attempt to heal one replica. A round that doesn't succeed is repeated after a back-off, or
+ * at once when the partition's metadata changes or more damage is found.
  *
- * A round that doesn't succeed is repeated after a back-off, or at once when the partition's metadata changes or more damage is found.
+ *     repair.c           chooses the replica for the next round, and reports to the controller
+ *     repair_round.h     runs one round
+ *     repair_rules.h     decides how a damaged segment is repaired, and says why that is safe
+ *     unverified.h       runs the round of an unverified log, as unverified_rules.h decides
+ *     replica_reader.h   sends a round's requests to the other replicas
  *
- * Loop:   the partitions'.
- * Memory: a small struct for each such replica, and a round for each of three queues. */
+ * Loop:   the partitions' serving loop.
+ * Memory: a small struct for each damaged or unverified replica, and one round for each of three queues. */
 #pragma once
 #include "base/io.h"
 #include "broker/data/replica/repair/repair_rules.h"
@@ -22,72 +26,94 @@ struct repairer;
 
 enum repair_state {
     REPAIR_NONE,    /* the replica isn't damaged */
-    REPAIR_RUNNING, /* or it waits for its turn */
-    REPAIR_WAITING, /* the last round has failed, or couldn't ask every replica; it is repeated */
+    REPAIR_RUNNING, /* the repair is running, or waits for its turn */
+    REPAIR_WAITING, /* the last attempt has failed, or couldn't ask every replica, and will be repeated */
     REPAIR_IMPOSSIBLE, /* every other replica has answered, and together they can't replace the damaged segments */
 };
 
-/* log_damage() has the offsets. */
+/* Returns the state of the repair of the replica's damaged records. log_damage() has the damaged offsets. */
 enum repair_state partition_repair_state(const struct partition *p);
-/* True for a damaged replica until a whole round has brought no progress, and again when its damage or its metadata changes. A destroyed
- * header hides the good batches behind it, so until then no other replica takes records for lost. A round waits for no other repair, so
- * replicas never wait for each other. */
+/* Returns true while the repair of this damaged replica may still find records. That holds until a whole
+ * attempt has brought no progress, and holds again when the replica's damage or metadata changes. A destroyed
+ * batch header hides the good batches behind it, so until then no other replica treats these records as lost.
+ * An attempt never waits for another replica's repair, so two replicas never wait for each other. */
 bool partition_is_repairing(const struct partition *p);
-/* Turns the error of a read into the one for a consumer. Clients retry after E_KAFKA_STORAGE_ERROR, and find the next leader.
- * E_CORRUPT_MESSAGE reaches the application, so they get it only if committed records are damaged, and no repair is possible. */
+/* Turns the error of a read into the error for a consumer. Damage normally becomes E_KAFKA_STORAGE_ERROR,
+ * after which clients retry and find the next leader. E_CORRUPT_MESSAGE reaches the application, so a
+ * consumer gets it only if committed records are damaged, and no repair is possible. */
 enum err partition_error_for_consumer(const struct partition *p, enum err err);
-/* How often a replica's damage has begun or grown. */
+/* Returns how often new damage was found in a replica of this loop. */
 uint64_t partitions_damage_found(const struct partitions *ps);
-/* Gives up the damaged offsets within `range` on a leader. The repair asks the other replicas once more, and then puts empty batches in
- * place of those that are still damaged. In a compacted log it now takes another replica's batches even if a deleted key could come back.
- * The repair has ended when log_damage() no longer has these offsets.
- * E_INVALID_REQUEST  none of these offsets is damaged
- * E_BUSY             the state is REPAIR_RUNNING */
+/* On a leader, gives up the damaged offsets within `range` as lost. The repair asks the other replicas once
+ * more, and then puts empty batches in place of the offsets that are still damaged. In a compacted log, the
+ * repair now accepts another replica's batches even if a deleted key could come back. The repair has ended
+ * when log_damage() no longer has these offsets.
+ *
+ * Returns E_INVALID_REQUEST if none of these offsets is damaged, and E_BUSY while the state is
+ * REPAIR_RUNNING. */
 enum err partition_skip_damage(struct partitions *ps, struct partition *p, struct offset_range range);
-/* A follower's fetch has met damage at that offset. */
+/* Notes that a follower's fetch has met damaged records at `offset`, so that the follower can't catch up. */
 void partition_blocks_follower(struct partitions *ps, struct partition *p, int32_t follower, int64_t offset);
 
-/* ---- for those who read an unverified log ---- */
+/* ---- for the readers of an unverified log ---- */
 
-/* True while no consumer or coordinator should rely on a compacted log being complete, because a better log (unverified_rules.h) is about
- * to replace it. Readers wait for at most log.verification.max.wait.ms to learn whether there is one, and not for a broker that is down. */
+/* Returns true while consumers and coordinators must wait before they read this unverified compacted log. The
+ * log may be incomplete, and a more trustworthy replica's log (unverified_rules.h) is about to replace it.
+ * Readers wait at most log.verification.max.wait.ms to learn whether such a log exists, and don't wait for a
+ * broker that is down. */
 bool partition_holds_back_readers(const struct partition *p);
-/* How often a hole was found in the log, or a copy has replaced it. What was read before that may be wrong or incomplete. */
+/* Returns how often missing records were found in the log, or a copy from another replica has replaced the
+ * log. If the count rises, what was read from the log before may be wrong or incomplete. */
 uint32_t partition_corrections(const struct partition *p);
 bool partition_may_be_corrected(const struct partition *p);
 
-/* ---- for a replica that is the source ---- */
+/* ---- for a replica from which other replicas copy ---- */
 
-/* True while followers must not truncate to this log: it is unverified, and its scan or the running replicas may still show damage in it.
- * Replicas that are down aren't awaited for this, because the partition may need its followers to take writes. */
+/* Returns true while followers must not truncate their logs to match this leader's log. That is so while this
+ * log is unverified, and its scan or the running replicas may still reveal damage in it. The leader doesn't
+ * wait for replicas that are down, because the partition may need its followers to accept writes. */
 bool partition_holds_back_followers(const struct partition *p);
-/* True if a follower must not copy from `offset` yet: this unverified log may lack records there that a better log has. The follower's
- * manifest would hide that loss. The follower with the longest of the better logs never waits, so that this log can then copy it. */
+/* Returns true if a follower must not copy from `offset` yet, because this unverified log may lack records
+ * there that a more trustworthy replica has. The follower's manifest would then hide the loss. Of the more
+ * trustworthy replicas, the one with the longest log never has to wait, so that this replica can afterwards
+ * copy that log. */
 bool partition_withholds_offset(const struct partition *p, int64_t offset);
-/* A log without a manifest doesn't know what it has purged. It claims no purge, because a verified follower would then doubt its own log. */
+/* Returns the purge offset to tell followers: the offset from which on compaction has removed no tombstone or
+ * marker. A log without a manifest doesn't know what it has purged. Such a log reports no purge, because
+ * otherwise a verified follower would conclude that its own log has missed tombstones. */
 int64_t partition_purged_below_for_followers(const struct partition *p);
-/* True for the leader, and for a follower whose log the leader has found to be a part of its own. */
+/* Returns true for the leader, and for a follower whose log the leader has found to match its own, as far as
+ * the follower's log reaches. */
 bool partition_agrees_with_leader(const struct partition *p);
 struct replica_facts partition_facts(const struct partitions *ps, const struct partition *p);
 int64_t partition_compacted_below(const struct partitions *ps, const struct partition *p);
-void partition_hold_compaction(struct partitions *ps, struct partition *p); /* for longer than a back-off */
+/* Keeps compaction of the log from beginning for longer than a repair's back-off, so that another replica can
+ * copy the log. */
+void partition_hold_compaction(struct partitions *ps, struct partition *p);
 
 /* ---- for the other files of replica/ ---- */
 
-/* The time since the damage was found. */
+/* Returns the time since the replica's damage was found. */
 int64_t partition_damage_age_ms(const struct partitions *ps, const struct partition *p);
-/* True if the replica is in the ISR or the ELR. What it lacks is uncommitted, so it can replace a leader that blocks it. */
+/* Returns true if `replica` is in the ISR or the ELR. Such a replica lacks only uncommitted records, so it
+ * can take over from a leader whose damage keeps it from catching up. */
 bool partition_may_hand_over_to(const struct partitions *ps, const struct partition *p, int32_t replica);
 struct repairer *repairer_new(struct partitions *ps);
-/* Call it when log_damage() has grown or may have changed, and when the log was loaded or scanned. */
+/* Starts or updates the replica's repair. Call it when log_damage() has grown or may have changed, and when
+ * the log was loaded or scanned. */
 void repair_check(struct partitions *ps, struct partition *p, bool has_grown);
-void repair_retry(struct partitions *ps, struct partition *p); /* its metadata has changed */
-/* The leader has sent a batch with a wrong CRC. It checks the batch, and so finds its damage. */
+/* Has the repair try again at once. Call it when the partition's metadata has changed. */
+void repair_retry(struct partitions *ps, struct partition *p);
+/* Call it on a follower when the leader has sent a batch with a wrong CRC. The follower asks the leader to
+ * check that batch, and so the leader finds its damage. */
 void repair_alert_leader(struct partitions *ps, struct partition *p);
-/* True if the replica has reported a problem, which may not have reached the controller yet. */
+/* Returns true if the replica has reported a problem, and the report may not have reached the controller
+ * yet. */
 bool repair_has_pending_report(const struct partition *p);
 void repair_await_report(struct partitions *ps, struct partition *p, enum err *result, struct msg *call);
-void repair_on_report_delivered(struct partition *p); /* a report that is newer than the wait stays pending */
-void repair_forget(struct partitions *ps, struct partition *p); /* before the partition is freed */
+/* Call it when the wait of repair_await_report() has ended. A report that was made after that wait began
+ * stays pending. */
+void repair_on_report_delivered(struct partition *p);
+void repair_forget(struct partitions *ps, struct partition *p); /* Call it before the partition is freed. */
 void repairer_stop(struct repairer *rr, struct msg *call);
 void repairer_drop(struct repairer *rr);

@@ -1,52 +1,67 @@
-/* One attempt to make a replica whole and verified. It carries out what repair_rules.h decides:
+/* A "round" is one attempt to make a replica undamaged and verified. The round carries out what
+ * repair_rules.h decides. A "pass" is one try to rewrite a segment by one method (log/damage/repair.h), and a
+ * "source" is another replica that supplies batches.
  *
  *     each damaged segment:   ask the others ──► choose a pass ──► prepare ──► write and swap ──► finish
- *                                                      ▲──────── it has failed ───────┘
- *     a log without damage:   unverified.h
+ *                                                      ▲──────── the pass has failed ──┘
+ *     a log without damage:   see unverified.h
  *
- * Loop:   the partitions'.
- * Order:  exactly one read, job or task is under way, but a task may wait for a read. A new leader epoch ends the round.
- * Memory: embedded in its owner, who runs one round at a time. */
+ * Loop:   the partitions' serving loop.
+ * Order:  exactly one read, job or task is under way, but a task may wait for a read. A new leader epoch ends
+ *         the round.
+ * Memory: the struct is embedded in its owner, who runs one round at a time. */
 #pragma once
 #include "broker/data/replica/repair/replica_reader.h"
 #include "broker/data/replica/repair/unverified.h"
 #include "broker/data/replica/replication.h"
 #include "broker/data/storage/tasks.h"
 
-/* About 3 s. A replica that hasn't agreed with the leader by then may be waiting for this verification. */
+/* For this many failed rounds, about 3 s, a repair waits until the leader has confirmed that the other
+ * replicas' logs match its own. A replica that isn't confirmed by then may itself be waiting until this log
+ * is verified. */
 enum { AGREEMENT_ROUNDS = 6 };
-enum { PIECE_BYTES = 1 << 20 }; /* of one read from another replica */
+enum { PIECE_BYTES = 1 << 20 }; /* the size of one read from another replica */
 
-/* What the operator should know about a round that hasn't succeeded. */
+/* Why an attempt to repair a replica hasn't succeeded, if the operator should know: the disk has no space, or
+ * no replica can supply the records. */
 enum repair_obstacle { OBSTACLE_NONE, OBSTACLE_NO_SPACE, OBSTACLE_NO_SOURCE };
 
 struct round_options {
-    struct offset_range skip; /* the operator's; empty: none */
-    int n_failed;             /* rounds since anything has changed */
-    bool is_retry;            /* one of them wasn't interrupted */
-    bool is_reelected;        /* as in struct repair_case */
-    bool alerts_leader;       /* repair_alert_leader() */
+    struct offset_range skip; /* the offsets that the operator has given up as lost; normally empty */
+    int n_failed;             /* the rounds that have failed since anything has changed */
+    bool is_retry;            /* true if one of these failed rounds ran to its end without an interruption */
+    /* True if this replica has given up its leadership because of this damage, and leads again. */
+    bool is_reelected;
+    /* True if the round must ask the leader to check a batch (repair_alert_leader()). */
+    bool alerts_leader;
     /* For an unverified log. */
-    int64_t scanned_end;     /* its end when its scan had ended; -1: it hasn't */
-    int64_t checked_below;   /* as in struct unverified_case */
-    int64_t set_aside_below; /* by earlier rounds */
-    bool may_copy;           /* this round may take hours */
-    bool has_timed_out;      /* log.verification.timeout.ms */
-    int n_silent;            /* the replicas that haven't answered during that time */
+    int64_t scanned_end; /* the log's end offset when its scan ended; -1 if the scan hasn't ended */
+    /* The batches before this offset are known to equal those of a verified replica. */
+    int64_t checked_below;
+    /* Earlier rounds have already saved the records before this offset in a separate file. */
+    int64_t set_aside_below;
+    bool may_copy;      /* true if this round may copy the log, which may take hours */
+    bool has_timed_out; /* true if log.verification.timeout.ms has passed */
+    int n_silent;       /* the number of replicas that haven't answered during that timeout */
 };
 
 struct round_result {
     bool may_succeed_later;
-    bool has_repairing_source; /* for a segment that stays damaged */
+    /* True if a segment stays damaged, and a replica that may supply it is still being repaired itself. */
+    bool has_repairing_source;
     bool was_interrupted;
     bool has_progressed;
-    bool was_costly; /* a pass has failed */
+    bool was_costly; /* true if a try to rewrite a segment has failed */
     enum repair_obstacle obstacle;
     /* For an unverified log. */
-    int64_t checked_below, set_aside_below; /* 0: they haven't changed */
+    /* New values for the fields of round_options; 0 if they haven't changed. */
+    int64_t checked_below, set_aside_below;
     bool wants_copy;
-    bool may_be_followed; /* it is scanned, and the running replicas have had time to show a hole in it */
-    bool has_asked;       /* the other replicas, so the next two are set */
+    /* True if followers may rely on the log: it is scanned, and the running replicas have had time to reveal
+     * a hole. */
+    bool may_be_followed;
+    /* True if the round has asked the other replicas, so that `n_silent` and `better` are set. */
+    bool has_asked;
     int n_silent;
     struct better_logs better;
 };
@@ -56,19 +71,20 @@ struct repair_round {
     /* For repair_round.c and unverified.c. */
     struct partitions *ps;
     struct replica_reader reader;
-    struct partition *partition; /* NULL: it is gone */
+    struct partition *partition; /* NULL if the partition was removed */
     struct round_options options;
     uint32_t truncations;
-    int64_t set_aside_room; /* for the job */
+    int64_t set_aside_room; /* how many bytes of replaced records `job` may save in a separate file */
     struct exclusive_job job;
     bool is_task_running;
     struct unverified_round unverified;
     struct repair_case repair;
-    /* The next pass. */
+    /* The next four fields describe the next try to rewrite segments. */
     struct repair_order order;
     int32_t sources[REPLICAS_MAX];
-    bool sets_aside;    /* the segments that it replaces */
-    int64_t generation; /* of the source's log; -1: not known yet */
+    bool sets_aside; /* true if the replaced segments are first saved in a separate file */
+    /* The source's count of rewritten segments, to notice a compaction there; -1 if not known yet. */
+    int64_t generation;
 
     /* ---- repair_round.c's own ---- */
     void (*done)(struct repair_round *r);
@@ -79,25 +95,32 @@ struct repair_round {
     struct replica_facts others[REPLICAS_MAX];
     struct repair_attempts attempts;
     struct repair *pass;
-    int32_t supplier; /* the last source that has sent batches */
+    int32_t supplier; /* the last replica that has sent batches */
     int64_t throttled_bytes;
 };
 
 void repair_round_init(struct repair_round *r, struct partitions *ps, void (*done)(struct repair_round *r));
-/* `done` may run inside this call. */
+/* Begins one attempt to repair or verify the replica `p`. The round's callback `done` may run inside this
+ * call. */
 void repair_round_begin(struct repair_round *r, struct partition *p, const struct round_options *options);
-void repair_round_forget_partition(struct repair_round *r);       /* the round ends soon */
-void repair_round_stop(struct repair_round *r, struct msg *call); /* after that */
+/* Call it when the round's partition is removed. The round then ends soon. */
+void repair_round_forget_partition(struct repair_round *r);
+/* Call it after repair_round_forget_partition(). */
+void repair_round_stop(struct repair_round *r, struct msg *call);
 
 /* ---- between repair_round.c and unverified.c ---- */
 
-struct partition *round_partition(const struct repair_round *r); /* NULL: the round has to end */
+/* Returns the round's partition, or NULL if the round has to end. */
+struct partition *round_partition(const struct repair_round *r);
 void round_postpone(struct repair_round *r);
 void round_start_task(struct repair_round *r, struct store_task task);
-/* Fills in r->repair. For a log without damage, unverified_on_replicas_asked() follows. */
+/* Asks the other replicas about their logs and about the offset `wanted`, and fills in r->repair with the
+ * answers. For a log without damage, then calls unverified_on_replicas_asked(). */
 void round_ask_replicas(struct repair_round *r, struct offset_range offsets, int64_t wanted);
 void round_start_pass(struct repair_round *r);
-/* After a read for r->order: false if the source no longer qualifies, or has been compacted since the read before. */
+/* Call it after each read from the source replica of r->order. Returns false if that replica no longer
+ * qualifies as a source, or if its log has been compacted since the previous read. */
 bool round_accept_source(struct repair_round *r);
-/* Counts bytes towards log.repair.io.max.bytes.per.second. Returns for how many nanoseconds the round has to pause. */
+/* Counts `bytes` against log.repair.io.max.bytes.per.second. Returns for how many nanoseconds the round has
+ * to pause. */
 int64_t round_charge_throttle(struct repair_round *r, int64_t bytes);

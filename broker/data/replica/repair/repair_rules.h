@@ -1,77 +1,103 @@
-/* Decides how a damaged segment is repaired. Pure.
+/* Decides how a damaged segment is repaired with batches from the other replicas, which are called sources.
+ * The functions are pure. A "pass" is one try by one method of log/damage/repair.h. A repair tries the
+ * methods in this order, until one has worked:
  *
- * A repair tries the methods of log/damage/repair.h in this order, until one has worked:
- *
- *     REPAIR_MATCH   in a verified log. If the result doesn't match, each other replica in turn gets the first word
- *     REPAIR_FILL    in an unverified log, which has no rows to match, unless it may have been compacted
- *     REPAIR_COPY    from each replica that qualifies. An unverified log takes all later segments too, if that replica has them
- *     REPAIR_FILL    that skips offsets: with the operator's permission, or those of the recovered tail that no other replica has reached
+ * - REPAIR_MATCH, in a verified log: rebuild the segment from its good batches and from any source, and
+ *   accept the result only if it matches the checksums in the log's manifest. If the result doesn't match,
+ *   each other replica in turn is preferred to the log's own batches.
+ * - REPAIR_FILL, in an unverified log, which has no checksums to match: keep the log's good batches, and let
+ *   sources supply the other offsets. Not used if the log may have been compacted.
+ * - REPAIR_COPY: take the whole segment from one source, and try each replica that qualifies. An unverified
+ *   log takes all later segments too, if that replica has them.
+ * - REPAIR_FILL that skips offsets for good. It skips the offsets that the operator has given up. Or it skips
+ *   offsets that recovery has found beyond the manifest after a crash, and that no other replica has reached.
  *
  * Always:
- *  1. REPAIR_MATCH waits for no leader and no high watermark. Bytes that match the manifest are right, whoever sends them.
- *  2. The other methods need both logs to be a part of the leader's. They then have the same batches, committed or not. Only an
- *     unverified leader that has no other source relies on equal leader epochs instead.
- *  3. Only a verified replica is copied. The exception is a compacted topic whose other replicas all run Kafka.
- *  4. If either log may have been compacted, the whole log is copied, from a replica without damage. A mixture could bring a deleted key
- *     back: one replica may have its value, and the other may have removed its tombstone. Only the operator may accept that.
- *  5. Nothing else is tried after an interrupted pass, which may succeed in the next round. */
+ * 1. REPAIR_MATCH waits for no leader and no high watermark. Bytes that match the manifest are right, whoever
+ *    sends them.
+ * 2. The other methods need both logs to be a part of the leader's log. The two logs then have the same
+ *    batches, committed or not. Only an unverified leader that has no other source relies on equal leader
+ *    epochs instead.
+ * 3. Only a verified replica is copied. The exception is a compacted topic whose other replicas all run
+ *    Kafka.
+ * 4. If either log may have been compacted, the whole log is copied, from a replica without damage. A mixture
+ *    of two logs could bring a deleted key back: one replica may have the key's value, and the other may have
+ *    removed the key's tombstone. Only the operator may accept that risk.
+ * 5. After an interrupted pass nothing else is tried, because the same pass may succeed at the next
+ *    attempt. */
 #pragma once
 #include "log/damage/repair.h"
 #include "log/manifest.h"
 
-/* What a replica says about itself, when it is asked for an offset. */
+/* What a replica says about its log when a repair asks it for one offset. */
 struct replica_facts {
     int32_t id;
-    bool is_running;      /* from the metadata */
-    bool has_answered;    /* otherwise the fields below are zero */
-    bool agrees;          /* it leads, or the leader has found its log to be a part of its own */
-    enum log_doubt doubt; /* DOUBT_FROM_KAFKA if it runs Kafka */
+    bool is_running;   /* true if the metadata shows the replica's broker as running */
+    bool has_answered; /* if false, the fields below are zero */
+    /* True if the replica leads, or if the leader has found that the replica's log matches its own. */
+    bool agrees;
+    /* Why the replica's log is unverified; DOUBT_FROM_KAFKA if the replica runs Kafka. */
+    enum log_doubt doubt;
     bool is_damaged, may_be_compacted;
-    bool is_repairing;    /* partition_is_repairing() */
-    bool has_offset;      /* the offset is neither damaged nor outside its log */
-    bool has_gap;         /* and yet no batch has it */
-    bool may_take_over;   /* from the metadata: it is in the ISR or the ELR */
-    int64_t start;        /* -1: not known */
-    int64_t end;          /* INT64_MAX: not known */
-    int64_t fetched_end;  /* its end, if it has fetched from the asking replica; otherwise -1 */
-    int64_t shared_below; /* it doesn't agree, but equals the leader's log before that offset; 0: not known */
-    int64_t newest_ms;    /* no batch up to the offset has a later timestamp */
+    bool is_repairing;  /* the replica's own partition_is_repairing() */
+    bool has_offset;    /* true if the offset is within the replica's log, and isn't damaged */
+    bool has_gap;       /* true if `has_offset` is set, but no batch has the offset */
+    bool may_take_over; /* true if the metadata has the replica in the ISR or the ELR */
+    int64_t start;      /* the replica's log start offset; -1 if not known */
+    int64_t end;        /* the replica's log end offset; INT64_MAX if not known, as with Kafka */
+    /* The replica's last fetch offset, if it has fetched from the asking replica; otherwise -1. */
+    int64_t fetched_end;
+    /* If `agrees` is false, the offset up to which the replica's log still equals the leader's; 0 if not
+     * known. */
+    int64_t shared_below;
+    int64_t newest_ms; /* no batch of the replica up to the asked offset has a later timestamp */
 };
 bool replica_runs_kafka(const struct replica_facts *replica);
 bool replica_is_verified(const struct replica_facts *replica);
 
 struct repair_case {
     struct replica_facts own;
-    const struct replica_facts *others; /* they were asked for the first offset that is wanted */
+    /* The other replicas' answers when they were asked for the first offset that this replica needs. */
+    const struct replica_facts *others;
     int n_others;
     int32_t leader;
-    bool lags; /* behind the leader's high watermark */
+    bool lags; /* true if this replica is behind the leader's high watermark */
     int64_t hw;
-    struct offset_range offsets;        /* the damaged segment, or a gap of an unverified log */
-    struct offset_range recovered_tail; /* log/manifest.h */
-    int64_t damage_end;                 /* of the log's last damage */
-    struct offset_range skip;           /* the operator's, if it has damage of this segment */
-    bool awaits_agreement;              /* a replica that doesn't agree with the leader may do so soon */
-    bool is_reelected;                  /* it has given way for this damage, and leads again */
-    bool is_retry;                      /* nothing has changed since the last round */
+    /* The offsets to repair: the damaged segment, or a gap in an unverified log. */
+    struct offset_range offsets;
+    /* The offsets that recovery has found beyond the manifest after a crash (log/manifest.h). */
+    struct offset_range recovered_tail;
+    int64_t damage_end; /* the offset at which the log's last damage ends */
+    /* The offsets that the operator has given up, if they include damage of this segment. */
+    struct offset_range skip;
+    /* True while it is worth waiting for the leader to confirm that other replicas' logs match its own. */
+    bool awaits_agreement;
+    /* True if this replica has given up its leadership because of this damage, and leads again. */
+    bool is_reelected;
+    bool is_retry; /* true if nothing has changed since the last attempt */
 };
 
-/* How far a case has come. It begins zeroed. */
+/* Counts the methods that were already tried for one damaged segment. Zero the struct before the first
+ * try. */
 struct repair_attempts {
     int n_matches, n_fills, n_copies, n_skips;
     bool has_mismatched, was_interrupted;
 };
 
-/* Moves the replicas that are verified and have no damage to the front. */
+/* Reorders `others` so that the replicas that are verified and have no damage come first. */
 void repair_rank_sources(struct replica_facts *others, int n);
-/* Returns the offset below which the damaged log may delete its records: all other replicas have done so, and are verified. A log can
- * forget a deletion, and nobody could repair those offsets. 0: there is no such offset. */
+/* Returns the offset below which the damaged log may simply delete its records, because all other replicas
+ * are verified and have deleted them too. Returns 0 if there is no such offset. This is needed because a log
+ * can forget a deletion, and no replica could then repair those offsets. */
 int64_t repair_find_deleted_end(const struct repair_case *c);
-/* Chooses the next pass, and writes the ids of its sources, at most n_others. Returns false if nothing is left to try. */
+/* Chooses the next method to try for the damaged segment, and describes it in `order`. Writes the ids of the
+ * replicas to read from, at most c->n_others, to `sources`. Returns false if nothing is left to try. */
 bool repair_choose(const struct repair_case *c, struct repair_attempts *a, struct repair_order *order,
                    int32_t *sources);
 void repair_note_failure(struct repair_attempts *a, enum repair_outcome outcome);
-/* When nothing is left to try: true if a later round may succeed without the operator. */
+/* Call it when repair_choose() has nothing left to try. Returns true if a later attempt may succeed without
+ * the operator's help. */
 bool repair_may_succeed_later(const struct repair_case *c, const struct repair_attempts *a);
-/* False if the source of a running pass no longer qualifies. */
+/* Returns true if the replica `source` qualifies to supply batches for `order`. A running repair calls it
+ * again, to notice a source that no longer qualifies. */
 bool repair_may_use_source(const struct repair_order *order, const struct replica_facts *source);

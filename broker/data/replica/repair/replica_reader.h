@@ -1,8 +1,10 @@
-/* Reads from another replica, to repair or to verify one of ours. weir is asked with ReadReplica (api/records/read_replica.c). Kafka
- * doesn't have that request, so it is read as a consumer would read it, and serves only committed batches.
+/* Reads batches from another broker's replica, to repair or to verify a replica of this broker. A broker that
+ * runs weir is asked with the request ReadReplica (api/records/read_replica.c). Kafka doesn't have that
+ * request, so a Kafka broker is read as a consumer would read it, and serves only committed batches.
  *
- * Loop:   the partitions'.
- * Order:  one read at a time. `done` runs once, never inside replica_reader_send(), and also if the partition is gone by then.
+ * Loop:   the partitions' serving loop.
+ * Order:  one read at a time. The callback `done` runs once, never inside replica_reader_send(), and also if
+ *         the partition has been removed by then.
  * Memory: one response, until the next read or replica_reader_release(). */
 #pragma once
 #include "broker/data/replica/repair/repair_rules.h"
@@ -17,23 +19,24 @@ enum { REPLICA_READ_TIMEOUT_MS = 10000 };
 struct replica_query {
     int32_t broker;
     int64_t offset;
-    int32_t max_bytes; /* the first batch comes whole */
+    int32_t max_bytes; /* the first batch is sent whole, even if it is larger */
     bool holds_compaction;
-    /* Asks for a CRC of headers, at most up to that offset; 0: asks for batches. Kafka sends batches anyway. */
+    /* If not 0, asks for a CRC of the batches' headers, up to this offset at most, instead of for the
+     * batches. Kafka sends the batches anyway. */
     int64_t headers_end;
-    uint32_t headers_crc; /* of the earlier batches, which that CRC continues */
+    uint32_t headers_crc; /* the CRC of the earlier batches' headers, which the requested CRC continues */
 };
 
 struct replica_reader {
     bool is_reading;
-    /* The result. A replica that hasn't answered lacks everything. */
+    /* The result of the last read. A replica that hasn't answered counts as lacking all offsets. */
     struct replica_facts facts;
     struct repair_piece piece;
-    uint32_t headers_crc; /* up to the piece's end, if the query has asked for it */
-    int64_t generation;   /* changes when that replica rewrites a segment */
+    uint32_t headers_crc; /* the CRC of the batches' headers up to piece.end, if the query has asked for it */
+    int64_t generation;   /* a number that changes whenever the other replica rewrites a segment */
     /* ---- replica_reader.c's own ---- */
     struct partitions *ps;
-    struct channel *channel; /* NULL: nothing was sent yet */
+    struct channel *channel; /* NULL until the first request is sent */
     struct node_call call;
     struct arena arena;
     const struct ReadReplicaRequest *in;

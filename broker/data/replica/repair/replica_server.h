@@ -1,16 +1,19 @@
-/* Responds to ReadReplica, which another broker's replica_reader.h sends. The response describes Offset … EndOffset:
+/* Responds to the request ReadReplica, with which another broker reads this replica to repair or to verify
+ * its own (replica_reader.h). The batches needn't be committed. The response describes the offsets from
+ * Offset to EndOffset, in these fields:
  *
  *     IsLacking        this replica doesn't have these offsets: they are damaged, deleted or beyond its end
- *     Records          otherwise, all batches that it has there. Their CRCs and headers were checked just now, and a wrong one is noted
- *                      as damage. Only a compacted log that IsDamaged can't vouch for the headers
- *     Generation       changes when a segment is rewritten. HoldCompaction asks that this doesn't happen for a while
- *     HeadersCrc       in place of Records, if HeadersEnd is after Offset: a CRC of the headers of those batches that begin before HeadersEnd.
- *                      It continues the request's HeadersCrc
+ *     Records          otherwise, all batches that this replica has there. Their CRCs and headers were
+ *                      checked just now, and a wrong batch is noted as damage. Only a compacted log with
+ *                      IsDamaged set can't guarantee that the headers are right
+ *     Generation       changes when a segment is rewritten. The request's HoldCompaction asks that this
+ *                      doesn't happen for a while
+ *     HeadersCrc       comes in place of Records, if the request's HeadersEnd is after Offset: a CRC of the
+ *                      headers of the batches that begin before HeadersEnd. This CRC continues the
+ *                      request's HeadersCrc
  *     the other tags   see struct replica_facts
  *
- * The batches needn't be committed.
- *
- * Loop: the partition's. */
+ * Loop: the partition's serving loop. */
 #pragma once
 #include "broker/data/replica/records.h"
 #include "broker/data/replica/scatter.h"
@@ -20,10 +23,13 @@ struct served_read {
     struct scatter_item item;
     const struct ReadReplicaRequest *in;
     struct ReadReplicaResponse *out;
-    struct record_reader reader; /* at the end, its range has the Records, and is the caller's */
+    /* At the end, reader.range has the response's records, and belongs to the caller. */
+    struct record_reader reader;
     /* ---- replica_server.c's own ---- */
     struct shard *shard;
     bool has_prepared;
 };
 
-void replica_serve_read(struct shard *shard); /* for a scatter whose state is a struct served_read */
+/* Serves one ReadReplica on the partition's loop. The `state` of the shard's scatter must be a struct
+ * served_read. */
+void replica_serve_read(struct shard *shard);

@@ -1,13 +1,16 @@
-/* The round (repair_round.h) of a log that is unverified, and has no known damage. It carries out what unverified_rules.h decides:
+/* Runs one attempt (a round, see repair_round.h) to verify a log that has no known damage, but that no
+ * manifest proves to be complete. The round carries out what unverified_rules.h decides. It looks for a gap
+ * in the log, and asks the other replicas. Then it waits, marks offsets as missing, accepts the log as
+ * complete ("believes" it), or copies the log from another replica, the source.
  *
- *     look for a gap ──► ask the other replicas ──► wait, mark offsets as missing, believe the log, or copy it
+ * A copy skips each segment whose batches equal the source's, as a checksum of their headers shows. So an
+ * operator who removes the manifests of 20 TB doesn't make the brokers write 20 TB again. But a compacted log
+ * must not become a mixture of two replicas, so if one of its segments differs, all segments are copied. The
+ * old segments serve readers until the new segments are complete. If the log has lost its manifest, the
+ * segments that differ are also saved in separate files (log/set_aside.h) where there is room, because the
+ * source's log may only have been believed too.
  *
- * A copy leaves out each segment whose batches the source has too, as a checksum of their headers shows. So an operator who removes the
- * manifests of 20 TB doesn't make the brokers write them again. A compacted log must be no mixture of two replicas: if one of its segments
- * differs, all are copied. The old segments serve readers until the new ones are complete. If the log has lost its manifest, the segments
- * that differ are also set aside (log/set_aside.h) where there is room, because the source may only have been believed.
- *
- * Loop:   the partitions'.
+ * Loop:   the partitions' serving loop.
  * Order:  exactly one read, task, job or pause is under way. */
 #pragma once
 #include "broker/data/replica/repair/unverified_rules.h"
@@ -19,15 +22,17 @@ struct repair_round;
 struct unverified_round {
     struct gap_search search;
     struct unverified_step step;
-    /* The segment for which the source is asked. */
+    /* The offsets of the segment that is being compared with the other replica's log. */
     struct offset_range segment;
     uint32_t own_crc, source_crc;
-    int64_t offset;   /* source_crc covers the batches before it */
-    int64_t rewrites; /* log_rewrites() when the copy began */
+    int64_t offset;   /* `source_crc` covers the segment's batches before this offset */
+    int64_t rewrites; /* the result of log_rewrites() when the copy began */
     struct timer pause;
 };
 
 void unverified_begin_round(struct repair_round *r);
 void unverified_on_replicas_asked(struct repair_round *r);
-/* The repair of an unverified log calls this too, because its source may first have to catch up. */
+/* Notes in r->result whether other replicas have more trustworthy logs than this unverified log. The repair
+ * of a damaged unverified log calls this too, because the replica that it copies from may first have to catch
+ * up. */
 void unverified_note_better_logs(struct repair_round *r, const struct partition *p);

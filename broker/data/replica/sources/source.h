@@ -1,32 +1,44 @@
-/* A source has some of a partition's records. The door (records.h) asks the one that has the offset, so no reader knows of sources.
+/* A source is a place that has some of a partition's records, such as the local log or tiered storage.
+ * records.h asks the source that has the wanted offset, so readers needn't know about sources.
  *
- * Loop:   the partition's. No function waits. It says what is missing, and the door asks again:
- *         E_COLD     bytes are on the disk. The pool loads the returned range from its origin (storage/jobs.h)
- *         E_REMOTE   they are far away, and may never come. The source gets them, and then wakes the partition's watchers
- * Always: 1. a source responds for all offsets up to the start of the next source. Where they overlap, the later source serves them
- *         2. each range with a file has an origin. If that fails, clients get KAFKA_STORAGE_ERROR, and retry */
+ * No function of a source waits. Instead it returns an error that says what is missing, and records.h asks
+ * again later:
+ * - E_COLD: the bytes are on the disk, but not in the page cache. The thread pool loads the returned range,
+ *   through the range's origin (storage/jobs.h).
+ * - E_REMOTE: the bytes are far away, and may never come. The source downloads them, and then wakes the
+ *   partition's watchers.
+ *
+ * Loop:   the partition's serving loop.
+ * Always: 1. a source is responsible for all offsets up to the start of the next source. Where two sources
+ *            overlap, the later source serves the offsets
+ *         2. each range that has a file also has an origin. If the origin fails, clients get
+ *            KAFKA_STORAGE_ERROR, and retry */
 #pragma once
 #include "broker/data/storage/jobs.h"
 
 struct partition;
 
 struct read_terms {
-    uint64_t user; /* whose turns it takes */
-    bool gives_up; /* if remote records have failed to come, it gets E_KAFKA_STORAGE_ERROR and not E_REMOTE */
+    uint64_t user; /* the user for whom the records are read; users take turns at downloading */
+    /* If true, a download that has failed gives E_KAFKA_STORAGE_ERROR; if false, it gives E_REMOTE again. */
+    bool gives_up;
 };
 
 struct record_source {
-    /* Its first offset; INT64_MAX: it has nothing of this partition. */
+    /* Returns the first offset that this source has of the partition, or INT64_MAX if it has nothing of the
+     * partition. */
     int64_t (*start)(const struct partition *p);
-    /* These four are as log_read(), log_read_headers(), log_search() and log_note_bad_batch(). find() returns E_EOF if compaction has
-     * left no batch up to the next source. */
+    /* The next four functions work like log_read(), log_read_headers(), log_search() and
+     * log_note_bad_batch(), in this order. find() returns E_EOF if compaction has left no batch between
+     * `offset` and the start of the next source. */
     enum err (*find)(const struct partition *p, const struct read_terms *terms, int64_t offset,
                      const struct log_limits *limits, struct log_range *out);
     enum err (*walk)(const struct partition *p, const struct log_range *range, log_header_fn each, void *arg,
                      struct log_range *cold);
     enum err (*search)(const struct partition *p, const struct read_terms *terms, struct log_search *s);
     void (*note_bad_batch)(const struct partition *p, const struct log_range *range);
-    /* After E_REMOTE: returns `call` when it is worth asking again, or after a second. */
+    /* Call it after E_REMOTE. Completes `call` when it is worth asking the source again, or after a
+     * second. */
     void (*await)(const struct partition *p, struct msg *call);
 };
 

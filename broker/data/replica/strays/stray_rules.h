@@ -1,76 +1,92 @@
-/* Decides whether a stray (log/dir/stray.h) may be removed. A broker that finds a replica moved away in its absence can't just delete it:
- * the metadata may be from a backup, and the new replicas may have lost records since the move. So the broker asks those replicas. Pure.
+/* Decides whether a stray may be removed. A stray (log/dir/stray.h) is the directory of a replica that the
+ * metadata no longer assigns to this broker. A broker that finds that a replica was moved away in its absence
+ * can't just delete the directory: the metadata may be from a backup, and the new replicas may have lost
+ * records since the move. So the broker asks those replicas first. The function is pure, and its steps are:
  *
- *     read the stray ─► the leader: where does its last epoch end? ─► each follower: is your log whole? ─► the leader: send that batch
+ * - Read the stray.
+ * - Ask the leader where the stray's last leader epoch ends.
+ * - Ask each follower whether its log is intact.
+ * - Ask the leader for the shared batch.
  *
- * The "shared batch" is the stray's last batch before the offset at which the leader ends that epoch. As a rule it is the stray's last
- * batch. The "tail" is whatever follows it: records that a killed leader hadn't replicated, or a torn append. A stray is removed if:
+ * The "shared batch" is the stray's last batch before the offset at which the leader ends that epoch.
+ * Normally it is the stray's very last batch. The "tail" is whatever follows the shared batch: records that a
+ * killed leader hadn't replicated, or a torn append. A stray is removed if all of these hold:
  *
- *  1. its name says that a move has left it, and the metadata has its topic id
- *  2. the partition has a leader, and all replicas are in the ISR, except those that a move is still adding
- *  3. no unclean election has followed the shared batch. `weir quorum recover` counts as one
- *  4. each of those replicas says that its log is verified, undamaged, and reaches beyond the shared batch
- *  5. there is a shared batch, and the leader has the same one, byte for byte, or retention or compaction has removed it there. Epochs alone would not do, because
- *     metadata that was put back without `weir quorum recover` uses them again. If the stray's own broker leads by now, a follower is compared
- *  6. the tail, if there is one, is short, and the leader's epoch reaches the stray's high watermark. The tail is set aside first, as it
- *     would be by a follower (log/follow.h)
+ * 1. The stray's name says that a move has left it behind, and the metadata has the stray's topic id.
+ * 2. The partition has a leader, and all replicas are in the ISR, except those that a move is still adding.
+ * 3. No unclean election has followed the shared batch. `weir quorum recover` counts as an unclean election.
+ * 4. Each of those replicas says that its log is verified and undamaged, and reaches beyond the shared batch.
+ * 5. There is a shared batch, and the leader has the same batch, byte for byte, or retention or compaction
+ *    has removed it there. Comparing epochs alone would not do, because metadata that was restored without
+ *    `weir quorum recover` uses the same epochs again. If the stray's own broker leads by now, a follower's
+ *    batch is compared instead.
+ * 6. The tail, if there is one, is short, and on the leader that epoch reaches the stray's high watermark.
+ *    The tail is first saved in a separate file, as a follower would do before a truncation (log/follow.h).
  *
- * A stray without records needs only 1 and 2. If 2 or 4 fails, the stray waits. If 3, 5 or 6 fails, it is kept for good: once retention
- * has passed it on the leader, a second look would find no difference. */
+ * A stray without records needs only rules 1 and 2. If rule 2 or 4 fails, the stray waits for another try. If
+ * rule 3, 5 or 6 fails, the stray is kept for good, because once retention has deleted these offsets on the
+ * leader, a second look would find no difference. */
 #pragma once
 #include "log/dir/stray.h"
 #include "log/epochs.h"
 
 enum { STRAY_TAIL_MAX = 64 << 20 };
 
-/* What the metadata says about the stray's topic id and partition. */
+/* What the metadata says about the partition to which a stray directory belongs. */
 struct stray_partition {
-    bool is_current; /* this process has registered, so its image is no old one */
+    bool is_current; /* true if this process has registered, so that its metadata isn't out of date */
     bool exists;
-    bool is_isr_full;  /* rule 2 */
-    bool has_kafka;    /* one of the replicas runs Apache Kafka, which doesn't describe its log */
-    bool is_only_here; /* the partition has come back to this broker, and has no other replica */
+    /* True if the partition has a leader, and all replicas are in the ISR, except those that a move is
+     * adding. */
+    bool is_isr_full;
+    bool has_kafka;    /* true if one of the replicas runs Apache Kafka, which can't describe its log */
+    bool is_only_here; /* true if the partition has come back to this broker, and has no other replica */
     int32_t leader_epoch, unclean_epoch;
-    int n_replicas; /* to ask */
+    int n_replicas; /* the number of replicas to ask */
 };
 
 struct replica_answer {
-    bool is_whole; /* verified, undamaged, and a part of the leader's log */
+    bool is_whole; /* true if the replica's log is verified and undamaged, and matches the leader's log */
     bool may_be_compacted;
     int64_t start, end;
-    bool has_batch;          /* only the last replica is asked for one */
-    struct batch_view batch; /* the header of its first batch that doesn't end before the shared one */
+    /* True if `batch` is set; only the replica that is asked last is asked for a batch. */
+    bool has_batch;
+    /* The header of the replica's first batch that doesn't end before the stray's shared batch. */
+    struct batch_view batch;
 };
 
-/* What is known so far. Each step but the last one adds to it. */
+/* All that is known so far about one stray directory. Each step that stray_decide() asks for adds to this
+ * struct, until the final step. */
 struct stray_case {
     struct stray_note note;
     struct stray_partition partition;
     bool is_read, has_topic_id;
-    struct stray_cut end; /* after its last valid batch */
+    struct stray_cut end; /* the position after the stray's last valid batch */
     bool has_leader_end;
-    struct epoch_end leader_end; /* of that batch's epoch */
+    /* Where the leader's log ends the leader epoch of the stray's last valid batch. */
+    struct epoch_end leader_end;
     bool has_shared;
     struct stray_cut shared;
-    int n_answers;                /* the replica that sends its batch answers last */
-    struct replica_answer answer; /* the newest */
+    /* How many replicas have answered; the replica that sends its batch answers last. */
+    int n_answers;
+    struct replica_answer answer; /* the newest answer */
 };
 
 enum stray_action {
     STRAY_READ,
     STRAY_ASK_EPOCH_END,
-    STRAY_FIND_SHARED, /* before leader_end.end */
+    STRAY_FIND_SHARED, /* find the stray's last batch before the offset leader_end.end */
     STRAY_ASK_REPLICA,
-    /* These end the case. */
+    /* The next three actions are final. */
     STRAY_WAIT,
     STRAY_KEEP,
-    STRAY_REMOVE /* after setting aside what follows `shared` */
+    STRAY_REMOVE /* remove the stray, after saving the records that follow `shared` in a separate file */
 };
 
 struct stray_step {
     enum stray_action action;
-    enum stray_cause cause; /* STRAY_KEEP: for its note */
-    const char *why;        /* STRAY_WAIT and STRAY_KEEP: for the operator; static */
+    enum stray_cause cause; /* with STRAY_KEEP, the cause to note in the directory's name */
+    const char *why;        /* with STRAY_WAIT and STRAY_KEEP, the reason for the operator; a static string */
 };
 
 struct stray_step stray_decide(const struct stray_case *c);

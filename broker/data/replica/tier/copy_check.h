@@ -1,56 +1,68 @@
-/* Checks that the bucket still has some tiered records of a replica, and uploads lost packs again from the replica's log.
+/* Checks that the bucket still has some tiered records of a replica, and uploads lost records again from the
+ * replica's log.
  *
- *     read the catalog, and up to 32 runs ─┬─────────────────────────────────────────────────────┬─► the next runs ─► done
- *                                          └► a pack is lost ─► rebuild it ─► put it back ───────┘
+ * A "run" is the batches between two offsets, with their index, and a "pack" is the object that holds the
+ * run. The partition's "catalog" lists the runs. An object is "lost" if it is missing, archived, cut short or
+ * damaged.
  *
- * An object is *lost* if it is missing, archived, cut short or damaged. A run's index lies at the end of its pack, so one small request for
- * the index shows all of these but damage among the records.
+ * The check reads the catalog, and then the runs, up to 32 in a step. If a pack is lost, the check rebuilds
+ * the pack and puts it back. A run's index lies at the end of its pack. So one small request for the index
+ * reveals every kind of loss, except damage among the records.
  *
- * A tiered pack has one run, and its bytes follow from the log. The catalog has the checksum of the run's index, and the index has those of
- * the records. So any replica may rebuild a pack, even one whose log is in doubt, and put the same bytes under the same name. That changes no
- * metadata, and also heals the restore points that name the pack. A lost page or catalog needs the leader (upload_draft.h).
+ * A tiered pack has one run, and the pack's bytes follow from the log. The catalog has the checksum of the
+ * run's index, and the index has the checksums of the records. So any replica may rebuild a pack, even a
+ * replica whose log is unverified, and put the same bytes under the same name. That changes no metadata, and
+ * also heals the restore points that name the pack. Only the leader can replace a lost catalog, or a lost
+ * page of a catalog (upload_draft.h).
  *
- * Loop:   the partition's. `done` runs once, and never inside copy_check_start().
- * Memory: one pack for each loop, because its checks rebuild one at a time. */
+ * Loop:   the partition's serving loop. The callback `done` runs once, and never inside copy_check_start().
+ * Memory: one pack for each loop, because a loop's checks rebuild one pack at a time. */
 #pragma once
 #include "broker/data/replica/export.h"
 #include "bucket/format/pack.h"
 #include "log/past.h"
 
-/* What the checks of a loop share. */
+/* The state that all checks of the bucket on one serving loop share. */
 struct copy_checks {
     struct serving_loop *owner;
-    _Atomic uint32_t n_answers; /* of the bucket; it wraps around */
-    struct list rebuilds;       /* the first one is under way */
+    _Atomic uint32_t n_answers; /* counts the bucket's responses; it wraps around */
+    struct list rebuilds;       /* the checks that have to rebuild a pack; the first is doing so now */
 };
 void copy_checks_init(struct copy_checks *all, struct serving_loop *owner);
 
 struct copy_check {
-    /* Set by the caller, who zeroes the rest. */
+    /* The caller sets the fields from here to `done`, and zeroes the others. */
     struct copy_checks *all;
     struct pool_queue *queue;
     struct partition_id id;
     struct object_ref catalog;
-    struct offset_range offsets; /* if it is empty, only the catalog is read */
-    bool reads_records;    /* and not only each run's index. It then ends at an object that stays lost */
-    struct log_past *past; /* is filled from the catalog, which must end at past->end */
+    struct offset_range offsets; /* the offsets to check; if the range is empty, only the catalog is read */
+    /* If true, the check reads the records, and not only each run's index. It then ends at the first object
+     * that is lost and can't be put back. */
+    bool reads_records;
+    /* Gets the leader epochs and the producers' state from the catalog (log/past.h). The catalog must end at
+     * past->end. */
+    struct log_past *past;
     void (*done)(struct copy_check *c);
 
     /* Results. */
-    enum err err;             /* the check is incomplete: the bucket has failed, or the catalog is lost */
-    struct offset_range lost; /* the offsets of the first object that stays lost; empty: there is none */
-    enum err loss;            /* what the read of that object has returned */
-    int64_t next_lost;        /* the first offset of the second such object; 0: there is none */
-    char why[BUCKET_WHY_MAX]; /* for `lost`, or else for `err` */
+    /* Not E_OK if the check is incomplete, because the bucket has failed or the catalog is lost. */
+    enum err err;
+    /* The offsets of the first object that is lost and couldn't be put back; empty if there is none. */
+    struct offset_range lost;
+    enum err loss; /* the error from reading the object in `lost` */
+    /* The first offset of the second object that couldn't be put back; 0 if there is none. */
+    int64_t next_lost;
+    char why[BUCKET_WHY_MAX]; /* a message that explains `lost`, or else `err` */
 
     /* ---- copy_check.c's own ---- */
     atomic_bool is_canceled;
     struct bucket_call call;
     struct pool_job job;
-    int64_t next; /* the runs before it are checked */
-    int n_runs;   /* in this step */
+    int64_t next; /* the runs before this offset are checked */
+    int n_runs;   /* the runs that this step has read */
     bool has_past;
-    struct run run; /* the last one that was read */
+    struct run run; /* the last run that was read */
     enum err run_err;
     struct list link;
     struct batch_export export;
@@ -59,4 +71,4 @@ struct copy_check {
 };
 
 void copy_check_start(struct copy_check *c);
-void copy_check_cancel(struct copy_check *c); /* `done` runs soon */
+void copy_check_cancel(struct copy_check *c); /* Cancels the check, so that `done` runs soon. */

@@ -1,13 +1,16 @@
-/* Fetches the records that lie between the end of a tier and the start of its leader's log. Such a hole can exist because replicas may
- * have deleted different records before tiering began. Only a verified replica without damage counts. Members of the ISR are asked first.
+/* Fetches records from the followers that the leader must upload to tiered storage, but no longer has. These
+ * records lie in a "hole" between the end of the tiered records and the start of the leader's log. Such a
+ * hole can exist because the replicas may have deleted different records before tiering was turned on. Only
+ * the batches of a verified replica without damage are accepted. Members of the ISR are asked first.
  *
- * Loop:   the partition's. One fetch at a time. */
+ * Loop: the partition's serving loop. One fetch runs at a time. */
 #pragma once
 #include "broker/data/replica/partitions.h"
 #include "broker/data/replica/repair/replica_reader.h"
 
 struct hole_reader {
-    /* After a fetch. */
+    /* The results of a fetch: the offset after the last fetched batch, and whether all other replicas have
+     * deleted the first wanted offset too. */
     int64_t fetched_end;
     bool is_deleted_everywhere;
 
@@ -24,9 +27,10 @@ struct hole_reader {
 };
 
 void hole_reader_init(struct hole_reader *c, struct partitions *ps);
-/* Call it before the first fetch for a partition. */
+/* Sets the partition whose followers are asked. Call it before the first fetch for that partition. */
 void hole_reader_reset(struct hole_reader *c, const struct partition *p);
-/* Replaces the content of `to` by the first batches at these offsets. Their CRCs hold; the sender has checked their headers. */
+/* Fetches the first batches of `offsets` from a follower, and replaces the content of `to` by these batches.
+ * Their CRCs are right, and the follower has checked their headers. */
 void hole_reader_fetch(struct hole_reader *c, struct offset_range offsets, struct bytes *to,
                        void (*done)(struct hole_reader *c, bool has_fetched));
 void hole_reader_stop(struct hole_reader *c, struct msg *call);

@@ -1,23 +1,33 @@
-/* Keeps the log of each replica in step with what the controller has committed as tiered (metadata/kinds/tiers.h).
+/* Keeps the log of each replica in step with the partition's tier, which is the range of records that the
+ * controller has committed as being in the bucket (metadata/kinds/tiers.h).
  *
  *              the tier's start          the log's start       the tier's end        the log's end
  *     deleted        │   only in the bucket     │      in both       │   only on the disks  │
  *
+ * To "offload" records is to remove them from the disk while the bucket keeps them. A log's "past" is what
+ * the log must still know of its offloaded records: their leader epochs and the producers' state
+ * (log/past.h). The tier's catalog in the bucket has the past too.
+ *
  * 1. Every replica deletes the records before the tier's start. Nothing else deletes tiered records.
- * 2. A replica drops tiered records only if it has just checked the bucket's copy itself (copy_check.h). What the bucket has lost is uploaded
- *    again, and stays on the disk until then. This holds for local retention (log/past.h), for rules 3 and 4, and for a leader that moves away.
- * 3. A replica whose log doesn't continue the tier starts anew at the tier's end, with the past from the catalog. Until then it doesn't lead.
- *    A follower does so only if it is empty, or its leader has offloaded what it lacks. So a restart costs it no local records.
- *    It can't wait for a loss to heal, so it sets aside its copy of lost records.
- *    It waits only briefly for a bucket that is down. It then copies what the leader has on its disk, and gets its past later.
- * 4. A log that is flawed below the tier's end offloads all before that end, once it has read all of it back from the bucket. Flaws are a
- *    missing past, damage that no other replica has repaired, and unverified batches that no other replica has any more.
- * 5. A log that starts after the tier's end stays as it is. The metadata was put back, and the bucket has more than it says.
+ * 2. A replica offloads records only if it has just checked the bucket's copy itself (copy_check.h). Records
+ *    that the bucket has lost are uploaded again, and stay on the disk until then. This holds for local
+ *    retention, for rules 3 and 4, and for a leader whose replica is moved away.
+ * 3. A replica whose log doesn't continue the tier restarts its log at the tier's end, with the past from the
+ *    catalog. Until then the replica doesn't lead. A follower restarts its log only if the log is empty, or
+ *    if its leader has offloaded the records that the follower lacks. So a restart of the broker costs a
+ *    follower no local records. A replica that restarts its log can't wait until the bucket's losses are
+ *    healed, so it saves its copy of lost records in a separate file. A follower waits only briefly for a
+ *    bucket that is down. It then copies what the leader has on its disk, and gets its past later.
+ * 4. A log that has a flaw below the tier's end offloads all records before that end, once it has read all of
+ *    them back from the bucket. The flaws are: a missing past, damage that no other replica has repaired, and
+ *    unverified batches that no other replica has any more.
+ * 5. A log that starts after the tier's end stays as it is. In that case older metadata was restored, and the
+ *    bucket has more than the metadata says.
  *
  * Only rules 2 to 4 need the bucket.
  *
- * Loop:   the partition's. The pool reads the bucket.
- * Memory: a small struct for each tiered partition, and a past while it is installed. */
+ * Loop:   the partition's serving loop. The thread pool reads the bucket.
+ * Memory: a small struct for each tiered partition, and a past while it is being installed in a log. */
 #pragma once
 #include "base/io.h"
 #include "bucket/format/object.h"
@@ -30,33 +40,50 @@ struct local_tiers *local_tiers_new(struct partitions *ps);
 void local_tiers_stop(struct local_tiers *all, struct msg *call);
 void local_tiers_drop(struct local_tiers *all);
 
-/* Call it when the metadata, the log, its damage or its agreement with the leader may have changed. */
+/* Brings the replica's log in step with tiered storage. Call it when the metadata, the log or the log's
+ * damage may have changed, or when the leader has confirmed that the log matches its own. */
 void local_tier_check(struct partition *p);
-/* For callers that can't have the role or the log change now. */
+/* Runs local_tier_check() in a later callback. Use it where the partition's role and log must not change
+ * during the call. */
 void local_tier_check_soon(struct partition *p);
-void local_tier_forget(struct partition *p); /* before the partition is freed */
+void local_tier_forget(struct partition *p); /* Call it before the partition is freed. */
 
-/* Rule 2: retention may remove the segments up to this offset. If it wants more, the bucket is checked, and retention runs again. */
+/* Returns the offset up to which retention may remove local segments, because the bucket's copy was just
+ * checked (rule 2). If retention would remove more, starts another check of the bucket, after which retention
+ * runs again. */
 int64_t local_tier_retention_end(struct partition *p);
-/* Rule 2, on a leader whose replica a reassignment will delete: true while the move must not end. */
+/* Call it on a leader whose replica a reassignment will delete. Returns true while the reassignment must not
+ * end, because the bucket isn't checked yet, or lacks tiered records that this log has (rule 2). */
 bool local_tier_delays_move(struct partition *p);
 
-/* The last catalog that this replica has committed as the leader, and the one from which that was made. */
+/* The last catalog of tiered records that this replica has committed as the leader (`current`), and the
+ * catalog from which it was made (`previous`). */
 struct catalog_succession {
     struct object_ref previous, current;
 };
-struct catalog_succession *local_tier_succession(struct partition *p); /* NULL: it has no tier */
+/* Returns NULL if the partition has no tiered records. */
+struct catalog_succession *local_tier_succession(struct partition *p);
 
-/* Rule 3: true if the replica must neither lead nor follow yet. partition_apply_metadata() is called when that ends. */
+/* Returns true if the replica must neither lead nor follow yet, because its log must first restart at the end
+ * of the tiered records (rule 3). When that wait ends, partition_apply_metadata() is called. */
 bool local_tier_holds_back(struct partition *p);
-/* The leader has offloaded the follower's next record. True if a newer image or the bucket may still give it a past. */
+/* Call it on a follower whose next record the leader has only in tiered storage. Returns true if the follower
+ * should keep waiting: newer metadata or the bucket may still supply the leader epochs and producers with
+ * which its log can restart at the tier's end. */
 bool local_tier_awaits_past(struct partition *p);
 void local_tier_describe_source(const struct partition *p, struct follow_source *source);
 
-/* Rule 4. */
-bool local_tier_may_repair(const struct partition *p);                  /* its first damage */
-bool local_tier_awaits_epoch(const struct partition *p, int32_t epoch); /* only the catalog has its end */
-bool local_tier_expects_past(const struct partition *p); /* it is missing, and the bucket may have it */
-/* True if the batch must wait for a missing past, which may know its producer. */
+/* ---- rule 4: the bucket repairs a log ---- */
+/* Returns true if the log's first damage lies among the tiered records, so that the bucket may repair it. */
+bool local_tier_may_repair(const struct partition *p);
+/* Returns true if only the catalog in the bucket knows where the leader epoch `epoch` ends, and this replica
+ * hasn't read the catalog yet. */
+bool local_tier_awaits_epoch(const struct partition *p, int32_t epoch);
+/* Returns true if the log has lost the leader epochs and producers of its offloaded records (log/past.h), and
+ * the bucket may still have them. */
+bool local_tier_expects_past(const struct partition *p);
+/* Returns true if the batch must not be appended yet, because it may be a duplicate: the log has lost the
+ * producers' state of its offloaded records, which may include the batch's producer, and expects that state
+ * from the bucket. */
 bool local_tier_may_hide_duplicate(const struct partition *p, struct slice batch);
 void local_tier_note_unverified(struct partition *p, int64_t end);

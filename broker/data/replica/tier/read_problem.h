@@ -1,15 +1,16 @@
-/* A serving loop's last failure to read tiered records. If failures go on, the operator is told (node/bucket_health.h), until those records
- * are read or deleted, or nobody asks for them any more.
+/* Tracks a serving loop's last failure to read tiered records. If the failures go on, the operator is told
+ * (node/bucket_health.h). The problem ends when those records have been read or deleted, or when nobody asks
+ * for them any more.
  *
- * Loop: its owner's. */
+ * Loop: the serving loop `owner`. */
 #pragma once
 #include "broker/data/replica/partitions.h"
 #include "broker/data/replica/tier/span.h"
 
 struct read_problem {
-    /* Set by the caller, who zeroes the rest. */
+    /* The caller sets `owner` and `loops_reporting`, and zeroes the other fields. */
     struct serving_loop *owner;
-    atomic_int *loops_reporting; /* the node's */
+    atomic_int *loops_reporting; /* counts the node's loops that are reporting such a problem */
 
     bool exists, is_reported;
     int64_t since_ms, last_ms;
@@ -21,4 +22,6 @@ void read_problem_note_failure(struct read_problem *problem, const struct partit
                                const struct span *span, const char *why);
 void read_problem_note_success(struct read_problem *problem, const struct partition_id *id,
                                const struct span *span);
-void read_problem_expire(struct read_problem *problem); /* from time to time, while it exists */
+/* Ends the problem if the records were deleted, or if nobody asks for them any more. Call it from time to
+ * time while problem->exists is set. */
+void read_problem_expire(struct read_problem *problem);

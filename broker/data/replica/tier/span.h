@@ -1,10 +1,15 @@
-/* A partition's tiered records as a tree. Each span covers some offsets, and lists smaller spans or has the batches:
+/* Presents a partition's tiered records as a tree, whose nodes are called spans. Each span covers a range of
+ * offsets, and either lists smaller spans or has the batches:
  *
  *     the catalog ─► pages ─► runs ─► blocks
  *                 └─────────►
  *
+ * The catalog lists the partition's newer runs, and the pages that list its older runs. A run is the batches
+ * of one uploaded object, and a block is a piece of a run that can be downloaded alone (bucket/format/).
+ *
  * Loop:   spans_load() waits for the bucket and the disk. The other functions are pure.
- * Always: the children of a span cover all its offsets, in their order. Only a run without batches has none. */
+ * Always: the children of a span cover all the span's offsets, in order. Apart from blocks, only a run
+ *         without batches has no children. */
 #pragma once
 #include "bucket/format/catalog.h"
 
@@ -13,7 +18,7 @@ enum span_kind { SPAN_BLOCK, SPAN_RUN, SPAN_PAGE, SPAN_CATALOG, SPAN_KINDS };
 struct span {
     enum span_kind kind;
     int64_t first, end, max_timestamp;
-    int64_t bytes; /* of its batches */
+    int64_t bytes; /* the size of the span's batches */
     union {
         struct run_block block;
         struct run run;
@@ -26,29 +31,35 @@ struct batch_position {
     int64_t offset, at;
 };
 
-/* What is loaded for a span. */
+/* The downloaded content of a span of tiered records: the list of its children, or for a block, a file with
+ * its batches. */
 struct span_content {
     struct span span;
     struct heap *heap;
     VECTOR(struct span) children;
-    VECTOR(struct aborted) aborted; /* those that overlap a run or a block, in the order of their markers */
-    /* Of a block. */
-    struct file *file;                       /* cache_file.h */
-    VECTOR(struct batch_position) positions; /* of some batches */
-    int64_t batches_end;                     /* compaction may have left no batch from here on */
+    /* The aborted transactions that overlap a run or a block, in the order of their markers. */
+    VECTOR(struct aborted) aborted;
+    /* The remaining fields are used only for a block. */
+    struct file *file;                       /* the block's batches (cache_file.h) */
+    VECTOR(struct batch_position) positions; /* where some of the batches begin in `file` */
+    /* The offset after the block's last batch; compaction may have left later offsets without a batch. */
+    int64_t batches_end;
 };
 
-/* Begins the content of a span. A block takes along what it needs of `parent`, its run. */
+/* Initializes the content of `span`, before it is downloaded. For a block, `parent` is the content of the
+ * block's run, from which the block copies what it needs. */
 void span_content_init(struct span_content *c, struct heap *heap, const struct span *span,
                        const struct span_content *parent);
-void span_content_drop(struct span_content *c); /* keeps c->span */
+void span_content_drop(struct span_content *c); /* Frees the content, but leaves c->span valid. */
 
-/* The child that has the offset, or NULL. */
+/* Returns the child span that covers `offset`, or NULL if there is none. */
 const struct span *span_child_at(const struct span_content *c, int64_t offset);
-/* Where a batch begins in the block's file: the one with the offset, or one shortly before it. */
+/* Returns a position in the block's file at which a batch begins: the batch that has `offset`, or a batch
+ * shortly before it. */
 int64_t span_position_before(const struct span_content *block, int64_t offset);
 
 enum { SPANS_PER_LOAD = 64 };
 bool spans_are_adjacent_blocks(const struct span *a, const struct span *b);
-/* Loads one span or adjacent blocks, with one request. The files of blocks go into `dir`. */
+/* Downloads the content of one span, or of `n` adjacent blocks, with one request to the bucket. The files for
+ * blocks are created in `dir`. */
 enum err spans_load(struct bucket_call *call, const char *dir, struct span_content *const *v, int n);

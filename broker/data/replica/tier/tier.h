@@ -1,21 +1,30 @@
-/* A partition's tiered storage, as the metadata has it. partition_settings() has what its topic's settings say.
+/* Tiered storage (KIP-405) of one partition, as the metadata describes it. The partition's "tier" is the
+ * range of offsets whose records are in the bucket. partition_settings() says what the topic's settings
+ * demand.
  *
  *     tier start          local start        tier end                 high watermark
  *         ├──────── the bucket ─┼────────────────┤
  *                               ├────────── this replica's log ─────────────┼───
  *
- * Loop:   the partition's.
- * Always: 1. The tier's start is the partition's. DeleteRecords and retention raise it first, and the replicas follow the metadata.
- *         2. So a replica of a tiered topic deletes nothing while there is no tier, and nothing at or above the tier's end. */
+ * Loop:   the partition's serving loop.
+ * Always: 1. The tier's start is the partition's start. DeleteRecords and retention first raise the tier's
+ *            start in the metadata, and the replicas then follow the metadata.
+ *         2. So a replica of a tiered topic deletes nothing while the metadata has no tier, and nothing at or
+ *            above the tier's end. */
 #pragma once
 #include "metadata/kinds/tiers.h"
 
 struct partition;
 
-/* Valid until the callback returns. NULL: the topic isn't tiered, or the leader has yet to tell the controller its start. */
+/* Returns the metadata about the partition's tiered records, which is valid until the loop's current callback
+ * returns. Returns NULL if the topic isn't tiered, or if the leader hasn't told the controller the
+ * partition's start offset yet. */
 const struct image_tier *partition_tier(const struct partition *p);
-/* DeleteRecords, on the leader of a tiered topic. partition_start() rises when the controller has committed it. It needs no bucket. */
+/* Carries out DeleteRecords on the leader of a tiered topic: asks the controller to raise the partition's
+ * start to `offset`. partition_start() rises when the controller has committed that. The bucket isn't needed
+ * for this. */
 void tier_delete_before(struct partition *p, int64_t offset);
-/* The bucket seems to have lost the object with this offset. A leader looks again soon, and uploads the records under new names if any
- * replica has them. On a follower it does nothing. */
+/* Call it when the bucket seems to have lost the object that has `offset`. A leader soon checks again, and
+ * uploads the records under new names if any replica still has them. On a follower the function does
+ * nothing. */
 void tier_suspect_loss(const struct partition *p, int64_t offset);

@@ -1,38 +1,54 @@
-/* One turn of a tiered partition: its leader uploads some segments, or trims the catalog, and has the controller commit the result.
+/* Runs one "turn" of work for a tiered partition. The partition's leader uploads some segments to the bucket,
+ * or trims expired records from the catalog, and then has the controller commit the result. A "run" is the
+ * batches of one uploaded object, and the "catalog" is the object that lists the partition's runs. A turn
+ * takes these steps:
  *
- *     the quota ─► the controller's time ─► the catalog ─┬► read ────────────► upload a run ─┬► write the catalog ─► AlterTier
- *                                                        │   ▲─────────┴─────────────────────┤
- *                                                        └► trim ────────────────────────────┘
+ * - Wait for the upload quota, get the controller's time, and read the current catalog.
+ * - Either read batches and upload them as runs, one run after the other, or trim the catalog.
+ * - Write the new catalog, and send AlterTier to the controller.
  *
- * A turn that *heals* uploads the records from a lost object up to the tier's end again, and replaces their runs (upload_draft.h).
+ * If the bucket has lost an object, a turn "heals" instead. It uploads the records from the lost object up to
+ * the end of the tiered records again, and replaces their runs (upload_draft.h).
  *
- * Loop:   the partition's. `done` runs once, and never inside upload_start().
- * Memory: one pack, and only during the turn.
- * Always: 1. A turn begins from the committed metadata, and only the controller's commit changes anything. So it may fail at any step.
- *         2. It reads the controller's clock before it writes, and its AlterTier counts only for half of bucket.grace.ms from then.
- *         3. If it fails after some runs, it still commits those. But a turn that heals commits all or nothing, because the end never falls. */
+ * Loop:   the partition's serving loop. The callback `done` runs once, and never inside upload_start().
+ * Memory: one object with records (a pack), and only during the turn.
+ * Always: 1. A turn begins from the committed metadata, and only the controller's commit changes anything. So
+ *            a turn may fail at any step.
+ *         2. A turn reads the controller's clock before it writes, and its AlterTier is valid only for half
+ *            of bucket.grace.ms from then.
+ *         3. If a turn fails after uploading some runs, it still commits those runs. But a turn that heals
+ *            commits all or nothing, because the end of the tiered records never falls. */
 #pragma once
 #include "broker/data/replica/export.h"
 #include "broker/data/replica/tier/hole_reader.h"
 #include "broker/data/replica/tier/upload_draft.h"
 #include "broker/node/reports.h"
 
-/* What a partition keeps from turn to turn, within one leader epoch. */
+/* The state that a tiered partition keeps from one turn of uploading to the next, within one leader epoch. */
 struct upload_task {
     struct partition_id id;
     int32_t leader_epoch;
-    int *small_packs;    /* what is left of its user's budget (upload_rules.h) */
-    int64_t suspect;     /* the next turn heals, if the object with this offset is lost; -1: none */
-    bool has_trimmed;    /* or tried to, in its last turn. So a trim that fails doesn't block uploads */
-    bool has_held_sweep; /* because of a hole */
+    /* How many more small objects the topic's owner may upload for now (rule 5 of upload_rules.h). */
+    int *small_packs;
+    /* The next turn checks whether the object with this offset is lost, and if so uploads the records again.
+     * -1 if no loss is suspected. */
+    int64_t suspect;
+    /* True if the last turn has trimmed the catalog, or tried to; so a trim that keeps failing can't block
+     * uploads. */
+    bool has_trimmed;
+    /* True if this partition has stopped the removal of unused objects from the bucket, because records are
+     * missing between the tiered records and the log. */
+    bool has_held_sweep;
     struct outcomes outcomes;
 };
 
 struct upload {
     /* The result. */
     bool has_committed;
-    bool heals;               /* or tried to; the turn has done no other work */
-    char why[BUCKET_WHY_MAX]; /* it has failed; empty: it hasn't, or no longer leads */
+    /* True if the turn has replaced lost objects, or tried to; it has then done no other work. */
+    bool heals;
+    /* Why the turn has failed; empty if it hasn't failed, or if this broker no longer leads. */
+    char why[BUCKET_WHY_MAX];
 
     /* ---- upload.c's own ---- */
     struct serving_loop *owner;
@@ -41,14 +57,17 @@ struct upload {
     void (*done)(struct upload *u);
     atomic_bool is_stopped;
     struct timer timer;
-    void (*after_timer)(struct upload *u); /* NULL: it isn't set */
+    /* The function to call when `timer` fires; NULL if the timer isn't set. */
+    void (*after_timer)(struct upload *u);
     struct arena arena;
     struct tier_changes call;
     int64_t began_ns;
     int64_t suspect, healed_from;
-    struct object_ref previous_catalog; /* of a turn that heals; zeroed: not known */
+    /* In a turn that replaces lost objects, the catalog before the current one; zeroed if not known. */
+    struct object_ref previous_catalog;
     struct tier_plan plan;
-    struct offset_range hole; /* other replicas supply these offsets; empty as a rule */
+    /* The offsets that other replicas must supply, because this log lacks them; normally empty. */
+    struct offset_range hole;
     struct log_config settings;
     uint32_t log_changes;
     bool has_draft, has_runs, seeks_markers;
@@ -59,17 +78,22 @@ struct upload {
     struct hole_reader reader;
     struct pool_job job;
     struct bucket_call bucket;
-    enum err err; /* of `job` */
+    enum err err; /* the result of `job` */
 };
 
-/* Returns false unless this broker leads the partition, and its topic is tiered and isn't being restored. */
+/* Returns true if this broker leads the partition, and the partition's topic is tiered and isn't being
+ * restored. */
 bool partition_leads_tier(const struct partition *p);
-struct tier_plan partition_plan_tier(const struct partition *p); /* its log must not be lent */
-/* True if all its work is an upload for which its user's budget is too small. */
+/* Returns what is due for the tiered partition (upload_rules.h). Don't call it while a job of the thread pool
+ * has the partition's log. */
+struct tier_plan partition_plan_tier(const struct partition *p);
+/* Returns true if the partition's only work is an upload that must wait, because the topic's owner has used
+ * up its budget of small objects (upload_rules.h). */
 bool upload_must_wait(const struct upload_task *task, const struct partition *p);
 
 void upload_init(struct upload *u, struct serving_loop *owner, struct pool_queue *queue,
                  void (*done)(struct upload *u));
 void upload_start(struct upload *u, struct upload_task *task);
-/* A turn ends soon, but perhaps after `call` is returned. So does a later one. */
+/* Makes a running turn end soon, though perhaps only after `call` is completed. Any turn that is started
+ * later also ends soon. */
 void upload_stop(struct upload *u, struct msg *call);

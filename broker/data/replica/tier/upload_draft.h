@@ -1,47 +1,57 @@
-/* The next catalog of a partition, while its leader adds runs to it or trims it.
+/* Builds the next catalog of a tiered partition, while the leader adds runs to the catalog or trims it. The
+ * catalog is the object in the bucket that lists the partition's runs, and a run is the batches of one
+ * uploaded object. A catalog that is being built is called a draft. The functions tier_draft_*() are called
+ * in this order:
  *
- *     draft_open ─┬► draft_begin_run ─► draft_add ─► draft_end_run ─► draft_find_markers ─► draft_upload_run ─┬► draft_write
- *                 │         ▲─────────────────────────────────────────────────────────────────────────────────┤
- *                 └► draft_trim ──────────────────────────────────────────────────────────────────────────────┘
+ *     open ─┬► begin_run ─► add ─► end_run ─► find_markers ─► upload_run ─┬► write
+ *           │      ▲──────────────────────────────────────────────────────┤
+ *           └► trim ──────────────────────────────────────────────────────┘
  *
- * Leader epochs, producers and aborted transactions follow from the last catalog and from the batches. No index or snapshot on a disk is
- * believed, or needed. So a catalog may end after any batch.
+ * The draft derives the leader epochs, the producers and the aborted transactions from the last catalog and
+ * from the batches. It neither trusts nor needs any index or snapshot on a disk. So a catalog may end after
+ * any batch.
  *
- * If the bucket has lost an object, draft_rewind takes the place of draft_open. It leaves out the runs from the loss on, and the caller adds
- * them again, up to just the old end. A draft that begins in the middle knows no producers. Its runs are right all the same, because it sees
- * each aborted batch that they have.
+ * If the bucket has lost an object, tier_draft_rewind() takes the place of tier_draft_open(). It leaves out
+ * the runs from the lost object on, and the caller adds these runs again, up to exactly the old end. A draft
+ * that begins in the middle like this knows no producers. Its runs are right all the same, because the draft
+ * sees each aborted batch in these runs.
  *
- * Loop:   any, one at a time. Functions with a bucket_call wait.
- * Always: `catalog` has just the runs that were uploaded, so it may be written after an error. No run may be added then. */
+ * Loop:   any, but one at a time. The functions that take a bucket_call block.
+ * Always: the field `catalog` lists exactly the runs that were uploaded, so it may still be written after an
+ *         error. No run may be added after an error. */
 #pragma once
 #include "broker/data/replica/tier/upload_rules.h"
 #include "bucket/format/catalog.h"
 #include "proto/schema/AlterTier.h"
 
-/* Clients can invent producer ids, and every reader of a catalog pays for them. So it keeps only the latest ones, and more for each open
- * transaction, since those are never evicted. */
+/* The most producers whose state a catalog keeps. Clients can invent producer ids, and every reader of a
+ * catalog has to download their state. So a catalog keeps only the latest producers. Producers with an open
+ * transaction come on top of this limit, because they are never evicted. */
 enum { CATALOG_PRODUCERS_MAX = 10000 };
 
-/* How a transaction ends that is open at the end of a run. */
+/* Says whether a transaction commits or aborts, for a transaction that is still open at the end of the
+ * uploaded batches. */
 struct outcome {
     int64_t producer_id, first;
-    int64_t marker; /* -1: not found yet */
+    int64_t marker; /* the offset of the transaction's marker; -1 if the marker isn't found yet */
     bool aborts;
 };
-/* By producer id. They are kept from run to run, so that a long transaction is searched once. */
+/* The outcomes of open transactions, by producer id. They are kept from one uploaded run to the next, so that
+ * the marker of a long transaction is searched only once. */
 struct outcomes {
     VECTOR(struct outcome);
 };
 
 struct tier_draft {
-    /* Set by the caller after tier_draft_init(). */
-    struct object_stamp stamp; /* `ms` is also the time for retention */
+    /* The caller sets the next two fields after tier_draft_init(). */
+    struct object_stamp stamp; /* stamp.ms is also the current time for retention */
     int64_t producer_expiration_ms;
 
     struct tier_catalog catalog;
-    struct AlterTierRequest_Change change; /* after tier_draft_write(): what the controller has to commit */
+    /* After tier_draft_write(), the change that the controller has to commit. */
+    struct AlterTierRequest_Change change;
     bool is_rewound;
-    int n_undecided; /* outcomes without a marker */
+    int n_undecided; /* the number of open transactions whose marker isn't found yet */
 
     /* ---- upload_draft.c's own ---- */
     struct arena arena;
@@ -51,7 +61,8 @@ struct tier_draft {
     struct producers producers;
     struct epochs epochs;
     struct bytes snapshot;
-    /* after a rewind: its epochs and producers stay right; zeroed: it is lost */
+    /* After tier_draft_rewind(), the catalog that is being replaced, whose epochs and producers stay right.
+     * Zeroed if that catalog is lost. */
     struct tier_catalog replaced;
 };
 
@@ -59,19 +70,24 @@ void tier_draft_init(struct tier_draft *d, struct heap *heap, uint64_t seed, con
                      struct outcomes *outcomes);
 void tier_draft_drop(struct tier_draft *d);
 enum err tier_draft_open(struct tier_draft *d, struct bucket_call *c);
-/* Sets is_rewound if the run with `offset` can't be read. For a lost catalog it goes back to `previous`, from which that catalog was made,
- * or else to the tier's start. `previous` may be NULL. */
+/* Opens the draft for replacing a lost object. If the run that has `offset` can't be read, leaves out the
+ * runs from there on, and sets d->is_rewound. If the catalog itself is lost, goes back to `previous`, the
+ * catalog from which the lost catalog was made, or else to the start of the tiered records. `previous` may be
+ * NULL. */
 enum err tier_draft_rewind(struct tier_draft *d, struct bucket_call *c, int64_t offset,
                            const struct object_ref *previous);
 
 void tier_draft_begin_run(struct tier_draft *d);
-void tier_draft_add(struct tier_draft *d, struct slice batches); /* checked ones, in their order */
+/* Adds batches to the current run. They must have been checked, and come in the order of their offsets. */
+void tier_draft_add(struct tier_draft *d, struct slice batches);
 void tier_draft_end_run(struct tier_draft *d, int64_t end);
-/* Those after the run, while any is undecided. */
+/* Looks in `batches` for the markers of the transactions that are open at the end of the run. Pass the
+ * batches that follow the run, as long as d->n_undecided is above 0. */
 void tier_draft_find_markers(struct tier_draft *d, struct slice batches);
 enum err tier_draft_upload_run(struct tier_draft *d, struct bucket_call *c);
 
-/* Leaves out the runs that have expired, or lie before the tier's start. */
+/* Removes the runs from the draft that retention has expired, or that lie before the start of the tiered
+ * records. */
 enum err tier_draft_trim(struct tier_draft *d, struct bucket_call *c, const struct log_config *settings,
                          int64_t local_bytes);
 enum err tier_draft_write(struct tier_draft *d, struct bucket_call *c);

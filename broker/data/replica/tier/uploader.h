@@ -1,21 +1,27 @@
-/* Looks at the tiered partitions that a serving loop leads, every remote.log.manager.task.interval.ms, and lets those with work take turns.
+/* Schedules the uploads to tiered storage. Every remote.log.manager.task.interval.ms, the uploader looks at
+ * the tiered partitions that one serving loop leads, and lets the partitions with work take turns.
  *
- *     upload_rules.h   what is due             upload.h         one turn
- *     starts.h         new starts              upload_draft.h   its catalog
- *                                              hole_reader.h    what its log lacks
+ *     upload_rules.h   decides what is due
+ *     upload.h         runs one turn of one partition
+ *     upload_draft.h   builds that turn's catalog
+ *     hole_reader.h    fetches the records that the leader's log lacks
+ *     starts.h         sends new start offsets to the controller
  *
- * Loop:   the partitions'.
+ * Loop:   the partitions' serving loop.
  * Memory: nothing for a partition without work. A node runs UPLOADS_MAX turns at a time.
- * Order:  1. The owners of the topics take turns, across all loops. So a partition waits for at most one turn of each other user.
- *         2. A partition that has made progress queues again at once. After a failure it waits for the next look, and the second failure in
- *            a row is reported as BUCKET_UPLOADS.
- *         3. Each look renews the users' budgets of small packs (upload_rules.h). Partitions that have waited for one go first. */
+ * Order:  1. The users who own the topics take turns, across all loops. So a partition waits for at most one
+ *            turn of each other user.
+ *         2. A partition that has made progress queues again at once. After a failure, the partition waits
+ *            until the uploader next looks at it. The second failure in a row is reported as the problem
+ *            BUCKET_UPLOADS.
+ *         3. Each time the uploader looks, it renews the users' budgets of small objects (upload_rules.h).
+ *            The partitions that have waited for a budget go first. */
 #pragma once
 #include "broker/node/node.h"
 
 enum { UPLOADS_MAX = 2 };
 
-/* What the uploaders of a node share. */
+/* Creates the state that the uploaders of all serving loops of a node share. */
 struct upload_turns *upload_turns_new(struct node *node);
 void upload_turns_drop(struct upload_turns *turns);
 

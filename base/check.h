@@ -1,4 +1,4 @@
-/* ASSERT: a bug stops the process at once, in every build. */
+/* ASSERT(cond) stops the process at once if `cond` is false. Unlike assert(), it is active in every build. */
 #pragma once
 
 #define ASSERT(cond) (__builtin_expect(!(cond), 0) ? check_failed(__FILE__, __LINE__, #cond) : (void)0)

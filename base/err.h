@@ -1,7 +1,10 @@
-/* The one list of errors: name, Kafka's error code, text. Failures of files, networks and clients are
- * returned as an `enum err`, which no caller may ignore. Bugs in this program stop it with ASSERT (check.h).
- * The first rows are our own errors, for files, sockets and formats. A client that gets one of them sees the
- * code beside it. The other rows are Kafka's errors, by Kafka's names. */
+/* The list of all errors. Each row has a name, Kafka's error code, and a text. Failures of files, networks
+ * and clients are returned as an `enum err`, which no caller may ignore. A bug in this program is no such
+ * error, and stops the process with ASSERT (check.h).
+ *
+ * The first rows are weir's own errors, for files, sockets and formats. If such an error is sent to a client,
+ * the client gets the Kafka code in the error's row. The rows from UNKNOWN_SERVER_ERROR on are Kafka's
+ * errors, with Kafka's names. */
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>
@@ -171,7 +174,8 @@
     X(CONTROLLER_ID_NOT_REGISTERED,           136, "controller id not registered")
 /* clang-format on */
 
-/* clang rejects an ignored `enum err` (in `make tidy`). gcc supports this attribute only on functions. */
+/* ERR_USED makes clang reject code that ignores a returned `enum err` (in `make tidy`). The macro is empty
+ * for gcc, which supports this attribute only on functions. */
 #ifdef __clang__
 #define ERR_USED __attribute__((warn_unused_result))
 #else
@@ -185,25 +189,30 @@ enum ERR_USED err {
         ERR_COUNT
 };
 
-int16_t err_wire(enum err err);          /* Kafka's code */
-enum err err_of_wire(int16_t wire);      /* E_UNKNOWN_SERVER_ERROR for an unknown code */
-const char *err_name(enum err err);      /* "NOT_CONTROLLER" */
-const char *err_wire_name(int16_t wire); /* "NONE" for 0 */
-const char *err_text(enum err err);      /* a clause, without a full stop */
+int16_t err_wire(enum err err); /* Returns the Kafka error code that a client gets for `err`. */
+/* Returns the error for a Kafka error code, or E_UNKNOWN_SERVER_ERROR if the code is unknown. */
+enum err err_of_wire(int16_t wire);
+const char *err_name(enum err err); /* Returns the error's name, such as "NOT_CONTROLLER". */
+/* Returns the name of a Kafka error code. The name of 0 is "NONE". */
+const char *err_wire_name(int16_t wire);
+/* Returns a description of the error, without a full stop, for use within a message. */
+const char *err_text(enum err err);
 
-/* Returns true for the first rows, which aren't Kafka's errors. */
+/* Returns true if `err` is one of weir's own errors, which Kafka's protocol doesn't have. */
 static inline bool err_is_own(enum err err)
 {
     return err > E_OK && err < E_UNKNOWN_SERVER_ERROR;
 }
 
-/* Returns true if the error of a file operation concerns the whole device, and not only that file. A full disk still works. */
+/* Returns true if the error of a file operation means that the whole disk has failed, and not only that file.
+ * A full disk doesn't count as failed. */
 static inline bool err_of_device(enum err err)
 {
     return err == E_IO || err == E_READ_ONLY;
 }
 
-/* Returns true if data could be read but is invalid. Only that data is lost then. E_IO means that the disk fails. */
+/* Returns true if the error means that data could be read but is invalid. Then only that data is lost. E_IO
+ * is no such error, because it means that the disk fails. */
 static inline bool err_damaged(enum err err)
 {
     return err == E_CORRUPT_MESSAGE || err == E_TRUNCATED || err == E_MALFORMED || err == E_INVALID_RECORD ||

@@ -1,57 +1,71 @@
-/* Sends one request to a web server. Like io.h it exists twice: by libcurl in io_uv_curl.c, and in tests/sim/io/http_client.c.
- * It follows no redirect.
+/* A blocking HTTP client, which sends one request to a web server and follows no redirect. It has two
+ * implementations: with libcurl in io_uv_curl.c, and for the simulator in tests/sim/io/http_client.c.
  *
- * Loop:   a DISK loop or a tool's main thread, because it waits.
- * Memory: what the structs point to is lent for the call. */
+ * Loop:   the calls block, so make them only on a DISK loop (io.h) or on a tool's main thread.
+ * Memory: whatever the structs point to must stay valid during the call. */
 #pragma once
 #include "base/io.h"
 
 enum { HTTP_WHY_MAX = 256, HTTP_CANCEL_MS = 50 };
 
-/* For https. Texts may be NULL, and all zero gives the system's defaults. net/tls.h makes one from ssl.* settings. */
+/* The TLS settings for https: URLs. Each string may be NULL, and a zeroed struct gives the system's defaults.
+ * net/tls.h fills this struct from the ssl.* settings. */
 struct http_tls {
-    const char *authorities, *certificates, *key; /* PEM */
-    const char *ciphers_1_2, *ciphers_1_3;        /* OpenSSL's lists */
+    /* The trusted CA certificates, the client's certificates, and the client's private key, all as PEM
+     * text. */
+    const char *authorities, *certificates, *key;
+    /* The allowed ciphers for TLS 1.2 and TLS 1.3, in OpenSSL's syntax. */
+    const char *ciphers_1_2, *ciphers_1_3;
     bool refuses_1_2, refuses_1_3;
     bool accepts_any_host;
 };
 
-/* Keeps connections, and the authorities that were read for them, from one call to the next. Any number of threads may use it at once. */
+/* A session keeps open connections, and the CA certificates that were loaded for them, for reuse by later
+ * requests. Any number of threads may use a session at once. */
 struct http_session;
 struct http_session *http_session_new(struct io *io);
 void http_session_drop(struct io *io, struct http_session *session);
 
-/* The body of a successful response has only these bytes, even if the server sends all. `body_max` doesn't limit them. */
+/* Asks for only `len` bytes of a resource, from the position `at` on. The body of a successful response then
+ * has only these bytes, even if the server ignores the range and sends everything. http_call.body_max doesn't
+ * limit these bytes. */
 struct http_range {
     int64_t at;
-    size_t len; /* 0: no range */
+    size_t len; /* 0 to ask for the whole resource */
 };
 
 struct http_call {
-    struct http_session *session; /* may be NULL */
-    const char *method;           /* NULL: GET */
+    struct http_session *session; /* the session whose connections the request may reuse, or NULL */
+    const char *method;           /* NULL means GET */
     const char *url;
-    const char *content_type; /* NULL: only a PUT has a body */
+    /* The media type of `content`. If it is NULL, the request has a body only if the method is PUT. */
+    const char *content_type;
     struct slice content;
-    const char *accept;          /* a media type; NULL: any */
-    const char *user, *password; /* NULL: no login */
-    const char *token;           /* a bearer token, instead of a password */
-    const char *const *headers;  /* further ones: "name:value" */
+    const char *accept;          /* the media type for the Accept header, or NULL to accept any */
+    const char *user, *password; /* NULL to send the request without a login */
+    const char *token;           /* a bearer token to log in with, instead of a password */
+    const char *const *headers;  /* additional request headers, each as "name:value" */
     int n_headers;
     struct http_range range;
     struct http_tls tls;
-    bool uses_proxy;    /* as the variables https_proxy, http_proxy and no_proxy say */
-    bool never_repeats; /* otherwise it is sent again if a kept connection closes without a response */
-    int timeout_ms;     /* for connecting, and for a silence after that. 0: only TCP notices a dead server */
-    int total_ms;       /* 0: no limit */
+    bool uses_proxy; /* true to obey the environment variables https_proxy, http_proxy and no_proxy */
+    /* If true, the request is never sent twice. If false, the request is sent again when a reused connection
+     * closes without a response. */
+    bool never_repeats;
+    /* The timeout for connecting, and for each silence of the server after that. With 0, only TCP itself
+     * notices a dead server. */
+    int timeout_ms;
+    int total_ms; /* the time limit for the whole request, or 0 for no limit */
     size_t body_max;
-    /* Any thread may set it. The call ends within HTTP_CANCEL_MS, or without a session after its lookup of a name. */
+    /* Any thread may set this flag to cancel the request. http_call() then returns within HTTP_CANCEL_MS. If
+     * the request has no session, a DNS lookup that is under way has to finish first. */
     atomic_bool canceled;
-    const atomic_bool *canceled_with[2]; /* flags with the same effect; may be NULL */
-    /* For a tool that reads an endless response: runs when bytes arrive, and at least every HTTP_CANCEL_MS. It may remove bytes from the
-     * body. NULL: none. */
+    /* Further flags that cancel the request, just like `canceled`. Each pointer may be NULL. */
+    const atomic_bool *canceled_with[2];
+    /* An optional callback, for a tool that reads an endless response. It runs when bytes arrive, and at
+     * least every HTTP_CANCEL_MS. It may remove the bytes that it has handled from `body`. */
     void (*consume)(struct http_call *call, struct bytes *body);
-    /* The result. */
+    /* The results of http_call(): the HTTP status of the response, and the reason for a failure. */
     int status;
     char why[HTTP_WHY_MAX];
 };
@@ -63,7 +77,9 @@ static inline bool http_is_canceled(const struct http_call *call)
     return call->canceled || (with[0] && *with[0]) || (with[1] && *with[1]);
 }
 
-/* Checks that the library is installed, and that `url` is an http: or https: URL without a password. */
+/* Returns true if libcurl is installed, and `url` is an http: or https: URL without a password. Otherwise
+ * `why` gets the reason. */
 bool http_check_url(const char *url, char why[HTTP_WHY_MAX]);
-/* True: a whole response has come, with whatever status. `body` must be empty before. */
+/* Sends the request, and waits for the response. Returns true if a whole response has arrived, whatever its
+ * HTTP status is. `body` must be empty before the call, and gets the response's body. */
 bool http_call(struct io *io, struct http_call *call, struct bytes *body);

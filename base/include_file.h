@@ -1,8 +1,10 @@
-/* INCLUDE_FILE(name, path) puts a file into the program, and defines `struct slice name(void)`, which returns its bytes. The assembler
- * reads the file, so the Makefile must list it as a dependency.
+/* INCLUDE_FILE(name, path) embeds a file in the program at build time. It defines the function `struct slice
+ * name(void)`, which returns the file's bytes. The assembler reads the file, so the Makefile must list the
+ * file as a dependency.
  *
- * name_begin and name_end are hidden, so that the compiler addresses them directly. Otherwise it uses the global offset table on arm64.
- * There the linker gives both the same address, so name() would return no bytes. */
+ * The symbols name_begin and name_end have hidden visibility, so that the compiler addresses them directly.
+ * Otherwise the compiler would use the global offset table on arm64. There the linker gives both symbols the
+ * same address, so name() would return no bytes. */
 #pragma once
 #include "base/libc.h"
 #include "base/mem.h"

@@ -1,31 +1,39 @@
-/* Kerberos logins for the SASL mechanism GSSAPI. Kerberos reads files and contacts other machines, so this interface is implemented
- * twice, like io.h: by libkrb5 in io_uv_kerberos.c, and with simulated tickets in tests/sim/io/kerberos.c.
+/* Kerberos logins for the SASL mechanism GSSAPI. Kerberos reads files and contacts other machines, so this
+ * interface has two implementations: with libkrb5 in io_uv_kerberos.c, and with simulated tickets in
+ * tests/sim/io/kerberos.c.
  *
- * Loop:   a DISK loop, because everything may wait. kerberos_end() may run on any.
- * Memory: what the structs point to must stay valid until kerberos_end(). Results are appended to `out` and `why`.
- * Errors: E_SASL_AUTHENTICATION_FAILED; E_BUSY: refused for now, but a new login may succeed. `why` has the reason. */
+ * Loop:   every function may block, so call it on a DISK loop (io.h). Only kerberos_end() may run on any
+ *         loop.
+ * Memory: whatever the structs point to must stay valid until kerberos_end(). Results are appended to `out`
+ *         and `why`.
+ * Errors: E_SASL_AUTHENTICATION_FAILED if the login fails. E_BUSY if the login is refused for now, but a new
+ *         login may succeed. `why` gets the reason. */
 #pragma once
 #include "base/io.h"
 
 struct kerberos_login {
-    const char *principal; /* NULL: the principal of the tickets */
-    /* A file with the principal's key; NULL: the system's, or none if there are tickets. */
+    const char *principal; /* the principal to log in as, or NULL for the principal of the cached tickets */
+    /* The path of a keytab file with the principal's key. If it is NULL, the system's default keytab is used,
+     * or no keytab if `has_tickets` is set. */
     const char *keytab;
-    bool has_tickets;    /* the client uses tickets that kinit has fetched */
-    const char *tickets; /* the file with those tickets; NULL: the user's default */
+    bool has_tickets;    /* true if the client uses cached tickets that kinit has fetched */
+    const char *tickets; /* the path of the ticket cache, or NULL for the user's default cache */
 };
 
 struct kerberos {
     struct io *io;
     const struct kerberos_login *login;
-    const char *service; /* for a client, e.g. "kafka@broker.example"; NULL for a server */
+    /* For a client, the service to log in to, such as "kafka@broker.example". NULL for a server. */
+    const char *service;
     void *impl;
 };
 
-/* Checks that a server can log clients in: the library is installed, and the keytab has a key of the principal. */
+/* Checks that a server can authenticate clients: the Kerberos library is installed, and the keytab has a key
+ * of the principal. */
 enum err kerberos_check(struct io *io, const struct kerberos_login *login, struct bytes *why);
-/* Takes the peer's token, which is empty in a client's first call. An empty `out`: there is nothing to send. *ready: both sides are
- * authenticated. */
+/* Performs one step of the GSSAPI handshake. `token` is the peer's latest token, and is empty in a client's
+ * first call. `out` gets the token to send to the peer, and stays empty if there is nothing to send. *ready
+ * becomes true when both sides are authenticated. */
 enum err kerberos_step(struct kerberos *k, struct slice token, struct bytes *out, bool *ready,
                        struct bytes *why);
 /* After authentication, kerberos_seal() adds integrity protection to a message, and kerberos_unseal() verifies a message from the peer. */

@@ -1,5 +1,6 @@
-/* The few names of glibc that we use and Apple's C library lacks or spells differently. Include this file in place of <endian.h> and
- * <malloc.h>. What differs between kernels is in base/system/system.h. */
+/* Supplies the few glibc functions and names that weir uses, and that the C library of macOS lacks or spells
+ * differently. Include this file in place of <endian.h> and <malloc.h>. Differences between the kernels are
+ * handled in base/system/system.h. */
 #pragma once
 #include <stddef.h>
 #include <string.h>
@@ -19,12 +20,13 @@
 
 #include <libkern/OSByteOrder.h>
 #include <malloc/malloc.h>
-#include <sys/random.h> /* getentropy() */
+#include <sys/random.h> /* declares getentropy() */
 #include <xlocale.h>
 
-#define UTF8_LOCALE       "en_US.UTF-8" /* older versions lack C.UTF-8 */
+#define UTF8_LOCALE       "en_US.UTF-8" /* older versions of macOS lack C.UTF-8 */
 #define CURL_LIBRARY      "libcurl.4.dylib"
-#define KERBEROS_LIBRARY  "libgssapi_krb5.2.2.dylib" /* MIT's; Apple's own lacks calls that we need */
+/* This is MIT's Kerberos library. Apple's own library lacks functions that weir needs. */
+#define KERBEROS_LIBRARY  "libgssapi_krb5.2.2.dylib"
 #define ASM_READ_ONLY     ".const"
 #define ASM_SYMBOL_PREFIX "_"
 
@@ -50,7 +52,7 @@ static inline void *memrchr(const void *p, int c, size_t len)
     return NULL;
 }
 
-/* glibc's, which doesn't change its argument. */
+/* Behaves like glibc's basename(), which doesn't change its argument. */
 static inline char *basename(const char *path)
 {
     const char *slash = strrchr(path, '/');

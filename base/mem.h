@@ -1,10 +1,11 @@
-/* A node's memory.
- * heap    Every allocation of a node comes from its heap, so a simulated crash frees all of them in one call.
- *         Any thread may use it. Running out of memory ends the process. So memory for clients must be limited on input.
- * arena   Many small allocations that are freed together: those of a request, or of a decoded record. One
- *         thread at a time may use it.
- * slice   A pointer and a length. It doesn't own the bytes. p == NULL is Kafka's null; len == 0 with
- *         p != NULL is empty. */
+/* The basic types for memory:
+ * - A "heap" is a general allocator. Every allocation of a node comes from the node's heap, so a simulated
+ *   crash frees all allocations in one call. Any thread may use a heap. Running out of memory ends the
+ *   process, so code that accepts input from clients must limit the memory for that input.
+ * - An "arena" has many small allocations that are freed together, such as those of one request or of one
+ *   decoded record. Only one thread at a time may use an arena.
+ * - A "slice" is a pointer and a length, and doesn't own its bytes. A slice with p == NULL stands for null in
+ *   Kafka's protocol. A slice with len == 0 and p != NULL is empty, but not null. */
 #pragma once
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -30,67 +31,93 @@ static inline bool slice_eq(struct slice a, struct slice b)
     return a.len == b.len && (a.len == 0 || memcmp(a.p, b.p, a.len) == 0);
 }
 
-int slice_cmp(struct slice a, struct slice b);        /* bytewise; a prefix sorts first */
-struct slice slice_copy_to(void *to, struct slice s); /* into new memory; returns the copy */
+/* Compares two slices byte by byte, like memcmp(). A prefix sorts before the longer slice. */
+int slice_cmp(struct slice a, struct slice b);
+/* Copies the bytes of `s` to `to`, which is newly allocated memory. Returns a slice of the copy. */
+struct slice slice_copy_to(void *to, struct slice s);
 
 struct heap;
-struct heap *heap_new(bool tracked); /* tracked: heap_drop() frees what is left; costs a lock and a header */
-void heap_drop(struct heap *h);      /* a tracked heap frees its blocks; any other must be empty */
-size_t heap_used(const struct heap *h);                 /* bytes currently allocated */
-void *heap_alloc(struct heap *h, size_t len);           /* zeroed; never NULL */
-void *heap_resize(struct heap *h, void *p, size_t len); /* added bytes aren't zeroed; p may be NULL */
-void heap_free(struct heap *h, void *p);                /* NULL is fine */
-char *heap_str(struct heap *h, struct slice s);         /* a copy, with a NUL at the end */
-struct slice heap_copy(struct heap *h, struct slice s); /* a copy; null stays null */
+/* Creates a heap. A `tracked` heap keeps a list of its allocations, so that heap_drop() can free those that
+ * are left. Tracking costs a lock, and a header for each allocation. */
+struct heap *heap_new(bool tracked);
+/* Destroys the heap. A tracked heap frees its remaining allocations. Any other heap must have no allocations
+ * left. */
+void heap_drop(struct heap *h);
+/* Returns the bytes that are currently allocated from the heap. */
+size_t heap_used(const struct heap *h);
+/* Allocates `len` zeroed bytes. Never returns NULL. */
+void *heap_alloc(struct heap *h, size_t len);
+/* Works like realloc(): `p` may be NULL, and added bytes aren't zeroed. */
+void *heap_resize(struct heap *h, void *p, size_t len);
+void heap_free(struct heap *h, void *p); /* `p` may be NULL */
+/* Returns a copy of `s` as a NUL-terminated string. */
+char *heap_str(struct heap *h, struct slice s);
+/* Returns a copy of `s` that is allocated from the heap. The copy of a null slice is a null slice. */
+struct slice heap_copy(struct heap *h, struct slice s);
 
-/* Returns a child heap of `h`. Its blocks count in both heaps. Free all of them through the child before you drop it. */
+/* Creates a child heap of `h`, to measure the memory of one component. The child's allocations count as used
+ * in both heaps. Free all of them through the child before you drop the child. */
 struct heap *heap_part(struct heap *h);
 
-/* A count that any thread may change. */
+/* An atomic counter of a resource's use, which any thread may change. */
 struct usage {
     _Atomic int64_t amount;
-    struct usage *total; /* a count that includes this one; NULL: none */
+    struct usage *total; /* A parent counter to which every change is also added, or NULL. */
 };
-void usage_add(struct usage *u, int64_t amount); /* NULL is fine */
+/* Adds `amount` to the counter and to its parents. Does nothing if `u` is NULL. */
+void usage_add(struct usage *u, int64_t amount);
 size_t usage_amount(const struct usage *u);
-/* The bytes of a child heap count in `u` too, and no longer in an earlier one. No other thread may use the heap during the call. */
+/* Makes the counter `u` include the bytes that are allocated from the child heap `part`. A counter that
+ * included them before no longer does. No other thread may use the heap during the call. */
 void heap_count_in(struct heap *part, struct usage *u);
 
-/* Limits all memory of one piece of work, such as a request, on any number of threads. Exceeding it fails no allocation, so
- * the code that allocates needs no checks. It only sets `exceeded`. The owner checks that flag between the steps of the work and
- * before the work changes anything. If the flag is set, the owner discards the result. */
+/* An allowance is a soft limit on all memory of one piece of work, such as a request, on any number of
+ * threads. An allocation that exceeds the allowance doesn't fail, so the code that allocates needs no checks.
+ * Such an allocation only sets the flag `exceeded`. The work's owner checks that flag between the steps of
+ * the work, and before the work changes any state. If the flag is set, the owner discards the result. */
 struct allowance {
-    bool (*count)(struct allowance *a, size_t bytes); /* always counts; false: over the limit */
+    /* Adds `bytes` to the memory in use, even if that exceeds the limit. Returns false if the limit is
+     * exceeded. */
+    bool (*count)(struct allowance *a, size_t bytes);
     atomic_bool exceeded;
 };
-void allowance_count(struct allowance *a, size_t bytes);         /* a may be NULL: no limit */
-static inline bool allowance_exceeded(const struct allowance *a) /* a may be NULL */
+/* Counts `bytes` against the allowance, and sets a->exceeded if they exceed it. `a` may be NULL, which means
+ * no limit. */
+void allowance_count(struct allowance *a, size_t bytes);
+static inline bool allowance_exceeded(const struct allowance *a) /* `a` may be NULL */
 {
     return a && atomic_load(&a->exceeded);
 }
 
-/* Allocations are 16-byte aligned and zeroed, and a reset frees them. Past `max` bytes arena_alloc() returns NULL, which
- * limits decoders. All other users set max to SIZE_MAX and never get NULL.
- * An arena may count its memory in an allowance. Once that is exceeded, long copies and texts come out empty: one step of work could
- * otherwise copy the same megabyte a thousand times. */
+/* An arena has allocations that are all freed together, by arena_reset() or arena_drop(). The allocations are
+ * 16-byte aligned and zeroed. arena_alloc() returns NULL beyond `max` bytes, which is how the memory of a
+ * decoder is limited. All other code sets `max` to SIZE_MAX, and never gets NULL.
+ *
+ * An arena may also count its memory in a struct allowance. Once that allowance is exceeded, the arena
+ * returns empty results for long copies and long strings. Otherwise one step of work could copy the same
+ * megabyte a thousand times. */
 struct arena_chunk;
 struct arena {
     struct heap *heap;
-    struct arena_chunk *chunks; /* newest first */
+    struct arena_chunk *chunks; /* the blocks of heap memory that the arena has, newest first */
     size_t used;                /* bytes allocated since the last reset */
     size_t max;
-    struct allowance *allowance; /* NULL: none */
+    struct allowance *allowance; /* The soft limit against which the arena's memory also counts, or NULL. */
 };
 void arena_init(struct arena *a, struct heap *h, size_t max);
-/* Limits the arena to `more` further bytes, e.g. while decoding. Returns the old a->max, which the caller restores. */
+/* Limits the arena to `more` further bytes, for example while a message is decoded. Returns the old a->max,
+ * which the caller restores afterwards. */
 size_t arena_limit(struct arena *a, size_t more);
 void *arena_alloc(struct arena *a, size_t len);
 struct slice arena_copy(struct arena *a, struct slice s);
 char *arena_str(struct arena *a, struct slice s);
 char *arena_printf(struct arena *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-size_t arena_size(const struct arena *a);              /* bytes in all its chunks, used or not */
-void arena_take(struct arena *to, struct arena *from); /* moves all allocations of `from` to `to` */
-void arena_reset(struct arena *a);                     /* keeps one chunk */
+/* Returns the bytes that the arena has taken from its heap, whether they are in use or not. */
+size_t arena_size(const struct arena *a);
+/* Makes the arena `to` the owner of all allocations of the arena `from`. */
+void arena_take(struct arena *to, struct arena *from);
+/* Frees all allocations. The arena keeps one chunk of heap memory for reuse. */
+void arena_reset(struct arena *a);
 void arena_drop(struct arena *a);
 
 /* A growing byte buffer. */
@@ -101,11 +128,12 @@ struct bytes {
     size_t capacity;
 };
 void bytes_init(struct bytes *b, struct heap *h);
-uint8_t *bytes_more(struct bytes *b, size_t len); /* appends len bytes, not zeroed, and returns them */
+/* Appends `len` uninitialized bytes to the buffer, and returns a pointer to them. */
+uint8_t *bytes_more(struct bytes *b, size_t len);
 void bytes_add(struct bytes *b, const void *p, size_t len);
 void bytes_printf(struct bytes *b, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-/* Adds a line and its newline. Then drops the oldest lines if there is an eighth more than `keep` bytes, so that at least the newest
- * `keep` bytes stay. */
+/* Appends a line and a newline to a buffer of recent lines. When the buffer exceeds `keep` bytes by an
+ * eighth, its oldest lines are dropped, but at least the newest `keep` bytes stay. */
 void bytes_add_line(struct bytes *b, struct slice line, size_t keep);
 void bytes_drop(struct bytes *b);
 static inline struct slice bytes_slice(const struct bytes *b)

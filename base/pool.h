@@ -1,24 +1,31 @@
-/* The pool is a node's threads for work that may block or takes long: syncs, reads from a disk, lookups of names. No other
- * loop that serves requests does such work.
+/* The pool is a node's threads for work that may block or takes long, such as syncs, reads from a disk and
+ * DNS lookups. The event loops that serve requests never do such work themselves.
  *
- *     pool_call(here, queue, &x->job, x_work, x_done);     // x_work(job) on a thread of the pool, then x_done(&job->call) here
+ *     pool_call(here, queue, &x->job, x_work, x_done);
  *
- * Each job belongs to a queue, which limits how many of its jobs run at a time. The pool starts a thread whenever a job may
- * run and no thread is idle. So a queue whose jobs hang holds only its own threads, and delays no other queue.
+ * This runs x_work(job) on a thread of the pool, and then x_done(&job->call) on the loop `here`.
  *
- * Loop:   pool_call() on any loop. `work` runs on a DISK loop, and must use nothing that another loop uses meanwhile.
- * Memory: a job and its queue must stay valid until `done`. Idle threads stay.
- * Order:  the jobs of a queue begin in the order of pool_call(). `done` is called once, and never inside pool_call(). */
+ * Each job belongs to a queue, which limits how many of its jobs run at a time. A job "has a turn" while it
+ * occupies one of these places. The pool starts a new thread whenever a job may run and no thread is idle. So
+ * a queue whose jobs hang occupies only its own threads, and delays no other queue.
+ *
+ * Loop:   any loop may call pool_call(). `work` runs on a DISK loop, and must use no data that another loop
+ *         uses meanwhile.
+ * Memory: a job and its queue must stay valid until `done`. An idle thread doesn't end.
+ * Order:  the jobs of a queue begin in the order of the calls of pool_call(). `done` is called once, and
+ *         never inside pool_call(). */
 #pragma once
 #include "base/call.h"
 #include <stdatomic.h>
 
 struct pool;
 
-struct pool_queue { /* only pool.c uses the fields */
+/* A queue of jobs, with a limit on how many of them run at a time. Only pool.c uses the fields. */
+struct pool_queue {
     struct pool *pool;
-    struct pool_queue *outer; /* NULL: it isn't within another queue */
-    int turns, free_turns;    /* how many of its jobs may run at a time, and how many more now */
+    struct pool_queue *outer; /* The queue whose limit also applies to the jobs of this queue, or NULL. */
+    /* How many jobs of the queue may run at a time, and how many more jobs may start now. */
+    int turns, free_turns;
     uint32_t ended;
     int pauses;
     struct list waiting;
@@ -28,35 +35,45 @@ struct pool_job;
 typedef void (*pool_fn)(struct pool_job *job);
 struct pool_job {
     struct msg call;
-    struct loop *loop; /* while `work` runs: its thread, for loop_spent() and loop_now() */
-    /* Only pool.c uses these. */
+    /* While `work` runs, the loop of the thread that runs it. `work` may pass it to loop_spent() and
+     * loop_now(). */
+    struct loop *loop;
+    /* Only pool.c uses the remaining fields. */
     struct pool_queue *queue;
     pool_fn work;
     struct list link;
     atomic_bool canceled;
 };
 
-/* Starts the first thread. If the system refuses later ones, jobs wait for the threads that there are. */
+/* Creates the pool, and starts its first thread. If the system later refuses to create more threads, jobs
+ * wait for the existing threads. */
 struct pool *pool_start(struct io *io);
-/* All jobs must be done. Returns `call`, a call of the loop `here`, when the threads have ended. */
+/* Stops the pool's threads. All jobs must be done before. When the threads have ended, the pool completes
+ * `call` (call.h), which comes from the loop `here`. */
 void pool_stop(struct pool *p, struct loop *here, struct msg *call);
-void pool_drop(struct pool *p); /* after it has stopped */
+void pool_drop(struct pool *p); /* Frees the pool, after pool_stop() has completed. */
 
 void pool_queue_init(struct pool_queue *q, struct pool *p, int jobs_at_once);
-/* A job that has its turn in `q` then waits for a turn in `outer`. So the queues within `outer` take turns, however long they are. */
+/* Initializes `q` as a subqueue of `outer`. A job of `q` must first fit the limit `jobs_at_once`, and then
+ * also waits in `outer` and counts against the limit of `outer`. So a subqueue with many waiting jobs can't
+ * starve the other subqueues. */
 void pool_queue_init_within(struct pool_queue *q, struct pool_queue *outer, int jobs_at_once);
-/* Jobs that run go on, even if they are more than the new limit. Any loop. */
+/* Changes how many jobs of the queue may run at a time. Running jobs continue, even if they exceed the new
+ * limit. Any loop may call this. */
 void pool_queue_resize(struct pool_queue *q, int jobs_at_once);
-/* No job of `q` begins while there have been more pauses than resumes. Any loop. */
+/* Pauses and resumes the queue. No job of `q` begins while there have been more pauses than resumes. Any loop
+ * may call these functions. */
 void pool_queue_pause(struct pool_queue *q);
 void pool_queue_resume(struct pool_queue *q);
 
 struct pool_progress {
-    bool running;   /* a job has its turn */
-    uint32_t ended; /* jobs so far; it wraps around */
+    bool running;   /* true if at least one job of the queue is running, or admitted to run */
+    uint32_t ended; /* How many jobs of the queue have ended so far. The counter wraps around. */
 };
-struct pool_progress pool_queue_progress(const struct pool_queue *q); /* any loop */
+/* Tells whether the queue's jobs make progress. Any loop may call this. */
+struct pool_progress pool_queue_progress(const struct pool_queue *q);
 
 void pool_call(struct loop *here, struct pool_queue *q, struct pool_job *job, pool_fn work, msg_fn done);
-/* If `work` hasn't begun, it is left out. `done` is still called, in the job's turn. Has no effect on a job that isn't in the pool. */
+/* Cancels a job: if the job's `work` hasn't begun, `work` is skipped. `done` is still called, when the job
+ * reaches the front of its queue. This has no effect on a job that isn't in the pool. */
 void pool_cancel(struct pool_job *job);

@@ -1,14 +1,15 @@
-/* What this process uses of the machine. Like io.h, it exists twice; the simulator reports zeros.
- * Loop: a DISK loop. */
+/* Reports the CPU time, memory and descriptors that this process uses. In the simulator, all values are zero.
+ *
+ * Loop: call it on a DISK loop (io.h), because it may block. */
 #pragma once
 #include "base/io.h"
 
 struct process_usage {
     double cpu_seconds;
     int64_t resident_bytes;
-    int64_t started_at_ms; /* on the wall clock */
-    int files;             /* open descriptors */
+    int64_t started_at_ms; /* the wall-clock time at which the process started */
+    int files;             /* the number of open file descriptors */
 };
 
-/* What the system doesn't tell is zero. */
+/* Returns the resources that this process uses. A value that the operating system doesn't report is zero. */
 struct process_usage io_process_usage(struct io *io);

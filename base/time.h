@@ -1,4 +1,5 @@
-/* Units of time. Loops count in nanoseconds (io.h), Kafka's protocol and settings in milliseconds. */
+/* Factors for converting units of time. Event loops count in nanoseconds (io.h). Kafka's protocol and
+ * settings count in milliseconds. */
 #pragma once
 #include <stdint.h>
 

@@ -1,12 +1,14 @@
-/* Log lines and counters. trace.def has one row for each event: name, level, logger and format.
+/* The program's diagnostic log. Each kind of log line is an "event", and is declared by one row of trace.def:
+ * TRACE_ROW(name, LEVEL, logger, "format"). TRACE(io, name, …) logs an event, and the compiler checks the
+ * arguments against the row's format. A line looks like `2026-11-21T10:15:02.123Z INFO [log] text`. Bytes
+ * that aren't printable (utf8.h) become question marks.
  *
- * Loop:    any thread. Lines go to io_log(), which drops and counts lines rather than wait.
- * Rows:    TRACE_ROW(name, LEVEL, logger, "format"); the compiler checks the format at each TRACE().
- * Loggers: a BROKER_LOGGER setting changes the level of the logger with that name. A logger without a level
- *          of its own has the level of `root`. Every event is counted, even if its logger's level hides the
- *          line.
+ * As in Kafka, a config of the resource type BROKER_LOGGER changes the level of the logger with that name. A
+ * logger without a level of its own has the level of the logger `root`. Each event also has a counter, which
+ * counts even if the logger's level hides the line.
  *
- * Bytes that aren't printable (utf8.h) become question marks. A line: `2026-11-21T10:15:02.123Z INFO [log] text`. */
+ * Loop: any thread. Lines go to io_log(), which never waits, and drops and counts lines if the output is too
+ *       slow. */
 #pragma once
 #include "base/io.h"
 #include <inttypes.h>
@@ -28,38 +30,45 @@ enum trace_id {
 
 #define TRACE(io, name, ...) trace_emit(io, TR_##name, TR_FORMAT_##name, ##__VA_ARGS__)
 
-struct trace; /* a node's counters and levels; io_trace() finds it */
+struct trace; /* A node's log levels, and its counters of logged events. io_trace() returns this struct. */
 struct trace *trace_new(struct heap *h);
 void trace_drop(struct trace *t, struct heap *h);
 void trace_emit(struct io *io, enum trace_id id, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* The line begins with `subject` and a colon. */
+/* Like trace_emit(), but the line's text begins with `subject` and a colon. */
 void trace_about(struct io *io, enum trace_id id, const char *subject, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
-/* No level hides this line, and it is never dropped: see io_log_always(). */
+/* Like TRACE(), but no log level hides this line, and the line isn't dropped when the output is slow. See
+ * io_log_always(). */
 #define TRACE_ALWAYS(io, name, ...) trace_always(io, TR_##name, TR_FORMAT_##name, ##__VA_ARGS__)
 void trace_always(struct io *io, enum trace_id id, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-void trace_count_only(struct io *io, enum trace_id id); /* counts the event without a line */
-/* True if this event would be logged now. Check it before you compute something costly for the line. */
+/* Increments the event's counter without writing a log line. */
+void trace_count_only(struct io *io, enum trace_id id);
+/* Returns true if the current log levels let this event be logged. Check this before you compute something
+ * costly for the line. */
 bool trace_is_enabled(struct io *io, enum trace_id id);
 uint64_t trace_count(const struct trace *t, enum trace_id id);
 const char *trace_name(enum trace_id id);
 enum trace_level trace_level_of(enum trace_id id);
 
-/* A listener gets the text of the lines that it wants, whatever the loggers' levels are, on the thread that logs them. */
+/* A listener gets the text of each log line whose event is set in `wants`, whatever the log levels are.
+ * hear() runs on the thread that logs the line. */
 struct trace_listener {
     bool wants[TR_COUNT];
     void (*hear)(struct trace_listener *l, enum trace_id id, const char *text);
 };
-/* NULL: none; no other thread may log then. */
+/* Sets the one listener for log lines, or removes the listener if `l` is NULL. No other thread may log while
+ * the listener is removed. */
 void trace_set_listener(struct trace *t, struct trace_listener *l);
 
-enum { TRACE_ROOT = 0 }; /* the logger `root`, which has no rows */
+/* The index of the logger `root`. No event belongs to this logger, which only supplies the default level. */
+enum { TRACE_ROOT = 0 };
 int trace_logger_count(void);
 const char *trace_logger_name(int logger);
 enum trace_level trace_logger_level(const struct trace *t, int logger);
 void trace_logger_set(struct trace *t, int logger, enum trace_level level);
-void trace_logger_reset(struct trace *t, int logger); /* inherits the root logger's level again */
-const char *trace_level_name(enum trace_level level); /* FATAL ERROR WARN INFO DEBUG TRACE */
+/* Removes the logger's own level, so that the logger inherits the level of the logger `root` again. */
+void trace_logger_reset(struct trace *t, int logger);
+const char *trace_level_name(enum trace_level level); /* Returns FATAL, ERROR, WARN, INFO, DEBUG or TRACE. */
 bool trace_level_find(struct slice name, enum trace_level *out);

@@ -1,10 +1,15 @@
-/* The unpacker is a node's queue in the pool for slow work on records: decompressing, parsing and compressing. A loop first tries the work
- * itself as short work (codec.h). If that fails with E_TOO_SLOW, it sends the work here as a job.
+/* Keeps slow work on records (decompressing, parsing and compressing) from blocking an event loop. The
+ * "unpacker" is a node's queue for such work in the thread pool. A loop first tries the work itself, under
+ * tight limits (codec_short_begin() in codec.h). If that fails with E_TOO_SLOW, the loop sends the work to
+ * the unpacker as a job.
  *
- * Loop:   unpacker_call() on any loop. `work` runs in the pool, and may read files; `done` runs on the caller's loop.
- * Memory: the machine's cores and memory determine how many jobs run at a time, so the memory for decompression doesn't grow with the
- *         number of clients. A job is embedded in its owner and must stay valid until `done`.
- * Order:  users take turns, each with as many jobs as run at a time. The jobs of one user begin in the order in which they arrive. */
+ * Loop:   any loop may call unpacker_call(). `work` runs in the pool, and may read files. `done` runs on the
+ *         caller's loop.
+ * Memory: the machine's cores and memory determine how many jobs run at a time, so the memory for
+ *         decompression doesn't grow with the number of clients. A job is embedded in its owner, and must
+ *         stay valid until `done`.
+ * Order:  users take turns. In its turn, a user may begin as many jobs as can run at a time. The jobs of one
+ *         user begin in the order in which they arrive. */
 #pragma once
 #include "base/compression/codec.h"
 #include "base/pool.h"
@@ -15,7 +20,8 @@ struct unpack_job;
 typedef void (*unpack_fn)(struct unpack_job *job, struct codec_cache *codecs);
 
 struct unpack_job {
-    uint64_t user; /* request_user_hash() of the client; 0: the node itself */
+    /* The client's user, as a hash from request_user_hash(). 0 if the job is for the node itself. */
+    uint64_t user;
 
     struct pool_job pooled;
     struct unpacker *unpacker;
@@ -24,14 +30,18 @@ struct unpack_job {
 };
 
 struct unpacker *unpacker_new(struct io *io, struct pool *pool);
-void unpacker_drop(struct unpacker *u); /* all jobs must be done; NULL is fine */
+void unpacker_drop(struct unpacker *u); /* Frees the unpacker. All its jobs must be done. `u` may be NULL. */
 
-/* Like pool_call(). `done` gets &job->pooled.call. */
+/* Queues a job, like pool_call(): `work` runs in the thread pool, and then `done` runs on the loop `here`.
+ * The argument of `done` is &job->pooled.call. */
 void unpacker_call(struct loop *here, struct unpacker *u, struct unpack_job *job, unpack_fn work,
                    msg_fn done);
-int64_t unpack_job_spent(const struct unpack_job *job); /* inside `work`: ns so far */
+/* Returns the nanoseconds that the job has taken so far. Call it only inside the job's `work`. */
+int64_t unpack_job_spent(const struct unpack_job *job);
 
-/* Any loop. Counts the bytes of results that wait to be written; a negative number says that they were freed. No job begins while
- * there are too many. So count a result only if freeing it doesn't depend on another job. */
+/* Adds `bytes` to the memory that is held by results of jobs which wait to be written. Pass a negative number
+ * when a result is freed. No new job begins while that memory is over its limit. So count a result only if it
+ * can be freed without running another job, or the queue could deadlock. Any loop may call this. */
 void unpacker_count_results(struct unpacker *u, int64_t bytes);
+/* Returns true if the memory that unpacker_count_results() has counted is below its limit. */
 bool unpacker_has_capacity(const struct unpacker *u);

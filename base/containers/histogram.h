@@ -1,8 +1,10 @@
-/* A histogram of durations, for metrics. It is a plain value, and all zeros is the empty one. */
+/* A histogram of durations, for metrics. The struct owns no memory and may be copied. A zeroed struct is an
+ * empty histogram. */
 #pragma once
 #include <stdint.h>
 
-/* The upper bounds of the buckets, from 100 us to 10 s. The last one is INT64_MAX. */
+/* histogram_bounds_ns has the upper bound of each bucket, from 100 microseconds to 10 seconds. One last
+ * bucket, with the bound INT64_MAX, takes all longer durations. */
 enum { HISTOGRAM_BUCKETS = 17 };
 extern const int64_t histogram_bounds_ns[HISTOGRAM_BUCKETS];
 

@@ -1,5 +1,6 @@
-/* An intrusive doubly linked list. The head is a `struct list` too; a node that is on no list points to itself
- * once list_init() or list_remove() has run, so list_empty() works for nodes as well as heads. */
+/* An intrusive, circular, doubly linked list. Each element embeds a `struct list` as its node, and the list's
+ * head is a `struct list` too. After list_init() or list_remove(), a node points to itself. So list_empty()
+ * on a node tells whether the node is on no list. */
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>
@@ -21,7 +22,7 @@ static inline bool list_empty(const struct list *l)
     return l->next == l;
 }
 
-/* Adds `node` before `at`. If that is the head, `node` is the last one. */
+/* Inserts `node` before `at`. If `at` is the list's head, `node` becomes the last element. */
 static inline void list_add(struct list *at, struct list *node)
 {
     node->next = at;
@@ -42,7 +43,7 @@ static inline void list_remove(struct list *node)
     list_init(node);
 }
 
-/* Moves all of `from` to the end of `to`. */
+/* Moves all elements of the list `from` to the end of the list `to`. */
 static inline void list_take(struct list *to, struct list *from)
 {
     if (list_empty(from))
@@ -59,7 +60,7 @@ static inline void list_take(struct list *to, struct list *from)
 #define list_last(head, type, member)                                                                        \
     (list_empty(head) ? (type *)NULL : container_of((head)->prev, type, member))
 #define list_each(it, head) for (struct list *it = (head)->next; it != (head); it = it->next)
-/* The body may remove `it`. */
+/* Like list_each(), but the loop's body may remove the current node `it` from the list. */
 #define list_each_safe(it, head)                                                                             \
     for (struct list *it = (head)->next, *it##_next = it->next; it != (head);                                \
          it = it##_next, it##_next = it->next)

@@ -1,4 +1,4 @@
-/* An array that grows at its end. A zeroed vector is empty.
+/* A dynamic array of any element type. A zeroed vector is empty.
  *
  *     VECTOR(struct row) rows = {0};
  *
@@ -7,9 +7,10 @@
  *         use(&rows.v[i]);
  *     vector_drop(heap, &rows);
  *
- * A VECTOR without a name in a struct makes that struct a vector, with more fields of its own.
- * The memory comes from a heap or from an arena; in an arena nothing has to be dropped.
- * Adding may move all elements, so keep indexes and no pointers. The macros evaluate their arguments more than once. */
+ * A struct that has an unnamed VECTOR member can itself be passed to these macros, and may have further
+ * fields. The memory comes from a heap or from an arena. A vector in an arena needs no vector_drop(). Adding
+ * an element may move all elements, so keep indexes and not pointers. The macros evaluate their arguments
+ * more than once. */
 #pragma once
 #include "base/mem.h"
 
@@ -32,13 +33,13 @@
         &(vec)->v[at_];                                                                                      \
     })
 
-/* Removes `count` elements from index `at` on. The others keep their order. */
+/* Removes `count` elements, beginning at index `at`. The remaining elements keep their order. */
 #define vector_remove(vec, at, count) vector_close_gap((vec)->v, sizeof(*(vec)->v), &(vec)->n, at, count)
 
 /* Frees the elements. The vector is empty afterwards. */
 #define vector_drop(heap, vec) (heap_free(heap, (vec)->v), (vec)->v = NULL, (vec)->n = (vec)->capacity = 0)
 
-/* For the macros above. */
+/* Helpers of the vector macros above. Don't use them directly. */
 #define VECTOR_GROW(memory)                                                                                  \
     _Generic(memory, struct heap * : vector_grow_in_heap, struct arena * : vector_grow_in_arena)
 void *vector_grow_in_heap(struct heap *heap, void *v, size_t size, int *capacity);

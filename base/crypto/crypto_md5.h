@@ -1,6 +1,8 @@
-/* MD5, for users who ask for it. It isn't in crypto.h because it protects nothing. Any thread. */
+/* The MD5 hash, for features in which a user asks for MD5 explicitly. It is kept out of crypto.h because MD5
+ * isn't secure. Any thread may call it. */
 #pragma once
 #include "base/mem.h"
 
 enum { MD5_LEN = 16 };
-bool md5_make(struct slice in, uint8_t to[MD5_LEN]); /* false: the system's policy forbids MD5 */
+/* Writes the MD5 hash of `in` to `to`. Returns false if the system's crypto policy forbids MD5. */
+bool md5_make(struct slice in, uint8_t to[MD5_LEN]);

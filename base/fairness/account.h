@@ -1,14 +1,19 @@
-/* What each user holds on one node. growth.h has the rule that limits it.
+/* Counts the resources that each user holds on one node, such as memory for groups, connections and open
+ * files. With these counts, the rule in growth.h keeps one user from taking what all users share.
  *
- * A user is the name of a principal, as for quotas. A client with a delegation token is the token's owner, and a forwarded request is
- * its client's. A service may name another user who pays (metadata/payer.h). All clients without a login are the user ANONYMOUS.
+ * An "account" has one user's counts. To "charge" an account means to add to one of its counts. A user is the
+ * name of a principal, as for Kafka's quotas. A client with a delegation token counts as the token's owner,
+ * and a forwarded request counts for the original client. A service may name another user to be charged
+ * (metadata/payer.h). All clients without a login are the user ANONYMOUS.
  *
- * Loop:   any. Opening an account, its last release and a look at all accounts take the node's lock; all else is atomic.
- * Memory: an account exists while something refers to it: a connection, a request, or state that it pays for. All of these are
- *         limited, so the number of accounts is too.
- * Always: 1. a user has at most one account, and no two users share one
- *         2. what has no known owner, and what the node does for itself, is in the common account. No client has that account
- *         3. whoever has charged an account holds a reference until it has taken the charge back */
+ * Loop:   any. Opening an account, releasing its last reference, and visiting all accounts take the node's
+ *         lock. All other operations are atomic.
+ * Memory: an account exists while something refers to it: a connection, a request, or state that is charged
+ *         to it. All of these are limited, so the number of accounts is limited too.
+ * Always: 1. A user has at most one account, and no two users share an account.
+ *         2. State without a known owner, and the node's own work, are charged to the "common account".
+ *            No client has that account.
+ *         3. Code that has charged an account holds a reference until it has undone the charge. */
 #pragma once
 #include "base/fairness/growth.h"
 #include "base/mem.h"
@@ -16,49 +21,69 @@
 #define ANONYMOUS_USER "ANONYMOUS"
 
 enum account_kind {
-    ACCOUNT_GROUPS, /* bytes, as are the next four */
+    ACCOUNT_GROUPS, /* bytes of memory for the user's groups. The next four kinds count bytes too. */
     ACCOUNT_TRANSACTIONS,
     ACCOUNT_SHARE_FETCHES,
     ACCOUNT_METADATA,
     ACCOUNT_SCHEMAS,
-    ACCOUNT_GROUP_LIST, /* bytes that its groups take in a request that lists them */
+    ACCOUNT_GROUP_LIST, /* bytes that the user's groups take in a request that lists all of them */
     ACCOUNT_TRANSACTION_LIST,
     ACCOUNT_CONNECTIONS,
-    ACCOUNT_FILES,     /* that its fetches keep open */
-    ACCOUNT_LOG_LINES, /* of the audit log that aren't written yet */
+    ACCOUNT_FILES,     /* files that the user's Fetch requests keep open */
+    ACCOUNT_LOG_LINES, /* the user's lines for the audit log that aren't written yet */
     ACCOUNT_KINDS
 };
 
-enum { STORED_KINDS = ACCOUNT_SCHEMAS + 1 }; /* the first of enum account_kind */
-const char *stored_kind_name(int kind);      /* such as "groups"; any number is fine */
+/* The number of account kinds that count the bytes of stored state. They come first in enum account_kind. */
+enum { STORED_KINDS = ACCOUNT_SCHEMAS + 1 };
+/* Returns the name of an account kind that is below STORED_KINDS, such as "groups". It is safe to pass any
+ * number. */
+const char *stored_kind_name(int kind);
 
 struct account;
 struct accounts;
 struct io;
 
-struct accounts *accounts_new(struct heap *heap, struct io *io, uint64_t seed); /* io NULL: for one thread */
-void accounts_free(struct accounts *all); /* all references must be released */
-size_t accounts_used(const struct accounts *all, enum account_kind kind); /* the sum of all accounts */
-/* Calls `visit` for every account, the common one first. It runs under the lock, so it may only read and copy. */
+/* Creates the table of a node's accounts. If `io` is NULL, the table takes no lock, and only one thread may
+ * use it. */
+struct accounts *accounts_new(struct heap *heap, struct io *io, uint64_t seed);
+/* Frees the table. All references to its accounts must have been released. */
+void accounts_free(struct accounts *all);
+/* Returns the sum of the counts of this kind over all users' accounts. */
+size_t accounts_used(const struct accounts *all, enum account_kind kind);
+/* Calls `visit` for every account, beginning with the common account, which belongs to no user. `visit` runs
+ * under the node's lock, so it may only read and copy. */
 void accounts_each(struct accounts *all, void (*visit)(const struct account *a, void *arg), void *arg);
 
-struct account *account_open(struct accounts *all, struct slice user); /* a reference; null: the common one */
+/* Returns a new reference to the user's account. A null `user` gives the common account, which belongs to no
+ * user. */
+struct account *account_open(struct accounts *all, struct slice user);
 struct account *account_ref(struct account *a);
-void account_unref(struct account *a);              /* NULL is fine */
-struct slice account_user(const struct account *a); /* null: the common account */
+/* Releases a reference to the account. `a` may be NULL. */
+void account_unref(struct account *a);
+/* Returns the name of the account's user, or a null slice for the common account, which belongs to no
+ * user. */
+struct slice account_user(const struct account *a);
 void account_set_super(struct account *a, bool is_super);
-/* USER_SOLE until the node has seen a user who has logged in. From then on, the common account ranks as a super user. */
+/* Returns the rank with which growth.h limits this account. Every account has the rank USER_SOLE until the
+ * node has seen a user who has logged in. From then on an account is USER_ORDINARY or USER_SUPER, and the
+ * common account (the node's own) is USER_SUPER. */
 enum user_rank account_rank(const struct account *a);
 
-void account_charge(struct account *a, enum account_kind kind, int64_t amount); /* negative: takes it back */
+/* Adds `amount` to the account's count of this kind. A negative amount undoes an earlier charge. */
+void account_charge(struct account *a, enum account_kind kind, int64_t amount);
 size_t account_used(const struct account *a, enum account_kind kind);
 struct growth_user account_growth_user(const struct account *a, enum account_kind kind);
-/* Returns how much of `used` counts when `a` wants to grow. After a failover, one user may have more than growth.h lets it take.
- * It then counts with 3/4 of `max` for the others, so that they keep their room. Only for kinds that are counted in bytes. */
+/* Returns the total use to pass to growth_fits() when the account `a` wants to grow. Usually that is `used`,
+ * the bytes of all users. But after a failover, one other user may hold more than growth.h would have let it
+ * take, which is about 9/10 of the limit `max`. That user then counts as holding only 3/4 of `max`, so that
+ * the remaining users can still grow. Use this only for kinds that are counted in bytes. */
 size_t account_effective_use(const struct account *a, enum account_kind kind, size_t used, size_t max);
-/* Charges the blocks of a child heap to `a`, those that it has and later ones, and no longer to an earlier account. No other thread may
- * use the heap during the call. */
+/* Charges all present and future allocations of the child heap `part` to the account `a`. An account that was
+ * charged for this heap before is no longer charged. No other thread may use the heap during the call. */
 void account_charge_heap(struct account *a, enum account_kind kind, struct heap *part);
 
-/* Tells users apart for turns, and for what lasts no longer than a client runs. There, each address without a login is a user. */
+/* Returns the key by which clients are told apart for fair queueing, and for resources that last only while a
+ * client runs. The key is the user's name, or the IP address if the client has no login. So anonymous clients
+ * on different machines count as different users. */
 struct slice user_or_address(struct slice user, const uint8_t ip[16]);

@@ -1,39 +1,53 @@
-/* Limits what requests make a node keep: groups, transactional ids, metadata. Each kind may use a fixed amount, which binds all users.
- * A request that would add to it is refused unless growth_fits(). Stored state is always loaded, even if it exceeds the limit.
+/* Limits the memory that clients can make a node keep for groups, transactional ids and metadata. Each of
+ * these kinds has one fixed limit, which all users share. A request that would add to that memory is refused
+ * unless growth_fits() returns true. State that is already stored is always loaded, even if it exceeds the
+ * limit.
  *
- * Always: 1. a request whose estimate is 0 is never refused
- * Within what one user has, whatever the others have:
- *         2. the last quarter of the limit is reserved for its existing groups, ids and partitions
- *         3. an item, such as a group, grows only while three times its size is left. So one item gets at most a quarter, and large
- *            items stop growing before small ones
- * Among users:
- *         4. a user creates items only while a third of its size stays free, and enlarges them only while a sixth does. So the largest
- *            user stops first, and leaves room for all smaller ones
- *         5. the last 1/32 is reserved for super users. They may enlarge items whatever their size */
+ * An "item" is one thing that takes memory, such as a group. A user's size is the sum of that user's items.
+ *
+ * 1. A request that is estimated to add 0 bytes is never refused.
+ *
+ * Rules 2 and 3 compare one user's size with the limit, and ignore the other users:
+ * 2. The last quarter of the limit is reserved for the growth of the user's existing groups, ids and
+ *    partitions. New items can't use that quarter.
+ * 3. An item may grow only while three times the item's size is left. So one item gets at most a quarter of
+ *    the limit, and large items stop growing before small items.
+ *
+ * Rules 4 and 5 share the free memory among the users:
+ * 4. A user may create an item only while the free memory is at least a third of the user's size, and enlarge
+ *    an item only while it is at least a sixth. For example, a user who holds 240 MiB needs 80 MiB free to
+ *    create a group, and a user who holds 3 MiB needs 1 MiB. So the largest user is refused first.
+ * 5. The last 1/32 of the limit is reserved for super users. For a super user, rule 4 limits only the
+ *    creation of items. */
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>
 
 enum user_rank {
-    USER_SOLE, /* nobody logs in: all that is used counts as this user's, and rules 4 and 5 don't apply */
+    /* No client logs in, so there is only one user. All used memory counts as that user's, and the rules that
+     * share memory among users (4 and 5) don't apply. */
+    USER_SOLE,
     USER_ORDINARY,
     USER_SUPER
 };
 
-/* The user who pays (account.h). */
+/* The user to whom the new memory would be charged (account.h). */
 struct growth_user {
     enum user_rank rank;
-    size_t bytes; /* its size before the request */
+    size_t bytes; /* bytes that the user holds before the request */
 };
 
 struct growth {
-    size_t bytes;      /* an estimate of what the request would add */
-    size_t item_bytes; /* the item's size after the request; 0: rule 3 doesn't apply */
-    bool is_new;       /* the request creates a group, a transactional id, or partitions */
+    size_t bytes; /* an estimate of the bytes that the request would add */
+    /* The size that the growing item, such as a group, would have after the request. 0 if the size of the
+     * single item isn't to be limited (rule 3). */
+    size_t item_bytes;
+    bool is_new; /* true if the request creates a group, a transactional id, or partitions */
     struct growth_user user;
 };
 
-/* used: by all users. max == 0: there is no limit. */
+/* Returns true if a request may add the memory that `g` describes. `used` is the bytes that all users hold
+ * together. `max` is the limit for all users together, or 0 if there is no limit. */
 static inline bool growth_fits(struct growth g, size_t used, size_t max)
 {
     size_t own = (g.user.rank == USER_SOLE ? used : g.user.bytes) + g.bytes;

@@ -1,4 +1,4 @@
-/* The structs and functions that the io_uv*.c files share. */
+/* The private structs and functions of the io_uv*.c files, which implement base/io.h on libuv. */
 #pragma once
 #include "base/check.h"
 #include "base/containers/vector.h"
@@ -10,31 +10,36 @@
 #include <stdatomic.h>
 #include <uv.h>
 
-/* Log lines wait here for a thread that writes them, so that a full pipe or a slow disk behind stderr blocks no loop. */
+/* The buffer in which log lines wait for a separate thread that writes them to stderr. So a full pipe or a
+ * slow disk behind stderr blocks no event loop. */
 struct log_writer {
     pthread_mutex_t lock;
     pthread_cond_t has_lines;
     pthread_t thread;
     bool started, ending;
     struct bytes waiting;
-    size_t droppable;    /* bytes in `waiting` that came from io_log() */
-    struct bytes newest; /* for io_recent_log() */
+    /* The bytes in `waiting` that came from io_log(), and not from io_log_always(). Only these bytes count
+     * towards the limit at which lines are dropped. */
+    size_t droppable;
+    struct bytes newest; /* a copy of the newest lines, for io_recent_log() */
     uint64_t dropped;
     struct log_progress progress;
-    bool journal; /* stderr is the journal: a line begins with its priority */
+    bool journal; /* True if stderr is systemd's journal. Each line then begins with its syslog priority. */
 };
 
-/* A connection that was accepted and not yet adopted. */
+/* A connection that a listener has accepted, and that no loop has taken over with sock_adopt() yet. Code
+ * outside base/ refers to it by `number`. */
 struct ticket {
     int number, fd;
     const struct listener *from;
 };
 
-/* io_uv_write_back.c */
+/* The process's list of write-backs, which are writes of dirty pages to the disk without a sync. A later sync
+ * looks here for failed write-backs of its file (io_uv_write_back.c). */
 struct write_backs {
     pthread_mutex_t lock;
     pthread_cond_t ended;
-    struct list list; /* those that are running or have failed, oldest first */
+    struct list list; /* the write-backs that are running or have failed, oldest first */
     uint64_t begun;
 };
 
@@ -47,130 +52,164 @@ struct io {
     struct trace *trace;
     struct log_writer log;
     struct write_backs write_backs;
-    pthread_mutex_t pool_lock; /* io_lock() */
+    pthread_mutex_t pool_lock; /* the mutex behind io_lock() */
     pthread_mutex_t lock;      /* protects the fields below */
     struct list loops;
-    struct scheduler *scheduler; /* of the serving loops; NULL before the first */
+    /* Assigns the serving loops to threads. NULL until the first serving loop starts. */
+    struct scheduler *scheduler;
     int running;
     struct loop *stop_loop;
     struct msg *stop;
     VECTOR(struct ticket) tickets;
     int next_ticket;
-    struct system_wakeup all_stopped; /* the last loop has stopped */
-    int signal_fd;                    /* only on Linux */
-    int notify_fd;                    /* the service manager; -1: there is none */
+    struct system_wakeup all_stopped; /* Wakes the main thread when the last loop has stopped. */
+    int signal_fd;                    /* the signalfd, which only Linux has */
+    /* The socket for sd_notify messages to the service manager, or -1 if there is no service manager. */
+    int notify_fd;
 };
 
-/* Timers are kept in sorted lists, one for each power of two of their delay in milliseconds. The timers of one list have similar delays,
- * so a new timer belongs at or near the end. */
+/* A loop keeps its timers in this many sorted lists: one list for each power of two of the delay in
+ * milliseconds. The timers in one list have similar delays, so a new timer belongs at or near the list's end,
+ * and is inserted quickly. */
 enum { TIMER_LISTS = 32 };
 
-/* What Linux's scheduler knows of a serving loop. The scheduler's lock protects it. */
+/* The state that weir's scheduler keeps for one serving loop. That scheduler runs the serving loops on shared
+ * threads, and exists only on Linux. The scheduler's lock protects this struct. */
 struct scheduled {
     struct list in_loops, in_ready;
     enum { SLEEPING, READY, RUNNING, RUNNING_AND_WOKEN } state;
     bool has_socket_events;
-    int64_t due; /* of a sleeping loop's earliest timer */
+    int64_t due; /* while the loop sleeps, the time of the loop's earliest timer */
 };
 
-/* In each turn, a loop handles sockets, mailbox, timers and writes, and then sleeps until there is more work.
- * 1. The mailbox is a lock-free stack. Senders push; the loop takes the whole stack and reverses it.
- * 2. The ASLEEP bit is set only while the loop sleeps or is about to. Only the sender that clears the bit wakes the loop.
- * loop_post_quietly() leaves it set. */
+/* In each turn, an event loop handles its sockets, its mailbox of posted messages, its timers and its pending
+ * writes. Then the loop sleeps until there is more work.
+ * 1. The mailbox (loop.mail) is a lock-free stack. Senders push messages. The loop takes the whole stack, and
+ *    reverses it.
+ * 2. ASLEEP is a bit in loop.mail, which is set only while the loop sleeps or is about to sleep. Only the
+ *    sender that clears the bit wakes the loop. loop_post_quietly() leaves the bit set. */
 enum { ASLEEP = 1 };
 struct loop {
     struct io *io;
-    struct list link; /* of io->loops */
+    struct list link; /* the node in the list io->loops */
     enum loop_kind kind;
     char name[16];
-    pthread_t thread; /* on Linux, the thread that a serving loop brings runs any serving loop */
+    /* The thread that was started for this loop. On Linux, a thread that was started for a serving loop may
+     * run any serving loop. */
+    pthread_t thread;
     int64_t now;
-    int64_t step_from;      /* when the current callback began */
-    int64_t cpu_time_from;  /* the thread's CPU time at step_from; 0: not measured */
-    _Atomic int64_t cpu_ns; /* of a serving loop */
+    int64_t step_from; /* when the current callback began */
+    /* The thread's CPU time when the current callback began, or 0 if it wasn't measured. */
+    int64_t cpu_time_from;
+    _Atomic int64_t cpu_ns; /* the CPU time used so far, counted only for a serving loop */
     struct list timers[TIMER_LISTS];
-    uint32_t timers_used; /* a bit for each list that may have a timer */
+    uint32_t timers_used; /* bit i is set if timers[i] may have a timer */
 
-    char padding[64];            /* padding: keeps the senders' fields in another cache line */
-    _Atomic uintptr_t mail;      /* the last message posted, or 0; and ASLEEP */
-    _Atomic uint32_t woken;      /* DISK loops sleep on it */
-    struct system_wakeup wakeup; /* wakeable loops poll it */
+    /* Keeps the following fields, which other threads write, in a separate cache line. */
+    char padding[64];
+    /* The top of the stack of posted messages, or 0 if there is no message, combined with the bit ASLEEP. */
+    _Atomic uintptr_t mail;
+    _Atomic uint32_t woken; /* A DISK loop sleeps by waiting on this word, as on a futex. */
+    /* A loop that sleeps in libuv polls this descriptor, so that other threads can wake the loop. */
+    struct system_wakeup wakeup;
     struct scheduled scheduled;
 
-    unsigned long aio; /* linux/io_uv_sync.c: its aio_context_t; 0: none */
+    /* The loop's aio_context_t for syncs (linux/io_uv_sync.c), or 0 if the loop has none. */
+    unsigned long aio;
     struct timer aio_idle;
-    struct timer trim; /* linux/io_uv_malloc.c */
+    struct timer trim; /* The timer that returns freed memory to the kernel (linux/io_uv_malloc.c). */
 
     struct msg start, stop;
     bool stopping;
     struct msg *stopped;
 
-    /* Not used by DISK loops. */
+    /* The remaining fields are for sockets, so DISK loops don't use them. */
     uv_loop_t uv;
-    bool is_wakeable; /* it sleeps in libuv, and has the next two handles */
+    bool is_wakeable; /* true if the loop sleeps in libuv, and so uses wake_poll and wake_timer */
     uv_poll_t wake_poll;
     uv_timer_t wake_timer;
-    bool must_poll;    /* sockets may have more events, or libuv has yet to tell the kernel what to watch */
-    bool is_unwatched; /* the scheduler has reported socket events, and reports no more until it is asked */
+    /* True if the loop must run libuv's poll before it sleeps: its sockets may have more events, or libuv has
+     * yet to tell the kernel which sockets to watch. */
+    bool must_poll;
+    /* True if the scheduler has reported socket events for this loop. The scheduler reports no further events
+     * until it watches the loop's sockets again. */
+    bool is_unwatched;
     struct list conns, listeners;
-    struct list unsent; /* connections with something to write */
-    struct list ending; /* connections to finish */
-    struct timer watch; /* set while a connection can't send, to detect dead peers */
+    struct list unsent; /* connections that have data to write */
+    struct list ending; /* connections whose closing the loop has yet to finish */
+    struct timer watch; /* A timer that checks for dead peers. It is set while a connection can't send. */
     bool watching;
-    int64_t quiet_until; /* no refused connection is logged before this time */
+    int64_t quiet_until; /* Limits the rate of log lines: no refused connection is logged before this time. */
 };
 
 struct file {
     struct io *io;
     int fd;
     atomic_int refs;
-    atomic_bool peek_missed; /* since the last file_warm() */
-    /* The kernel reports a failed write to only one caller. So threads take turns to wait for a file, and the first one leaves a note. */
+    atomic_bool peek_missed; /* True if file_peek() has missed the page cache since the last file_warm(). */
+    /* Lets only one thread at a time wait for a sync of this file. The kernel reports a failed write to only
+     * one caller, so that caller must set `sync_failed` before the next thread syncs. */
     uv_sem_t sync_turn;
-    bool sync_failed; /* permanent: the kernel may have discarded pages that it couldn't write */
-    /* The first byte that file_inspect() has seen differ in the page cache; INT64_MAX: none. */
+    /* True once a sync of the file has failed. The flag is never cleared, because the kernel may have
+     * discarded pages that it couldn't write. */
+    bool sync_failed;
+    /* The first position at which file_inspect() has found the page cache to differ from the disk. INT64_MAX
+     * if no difference was found. */
     int64_t differs_at;
 };
 
-int64_t clock_ns(void);                  /* monotonic */
-void loop_mark_awake(struct loop *loop); /* from now on, messages don't wake its thread */
+int64_t clock_ns(void); /* Returns the monotonic clock in nanoseconds. */
+/* Marks the loop as awake, so that senders of messages no longer wake the loop's thread. */
+void loop_mark_awake(struct loop *loop);
 void step_begin(struct loop *loop);
-/* Ends the timing of one callback and starts that of the next. */
+/* Ends the timing of one callback, and starts the timing of the next callback. If the callback was slow, its
+ * address `what` is logged. */
 void step_end(struct loop *loop, const void *what);
 
-struct loop *loop_current(void); /* of this thread; NULL outside loops */
+/* Returns the loop that this thread is running, or NULL if the thread runs no loop. */
+struct loop *loop_current(void);
 
-void *loop_thread_main(void *loop); /* runs a loop on a thread of its own */
-/* Runs one turn of a serving loop on this thread, and waits for nothing. Returns the time until which the loop may sleep. 0: it has more
- * work. */
+void *loop_thread_main(void *loop); /* The main function of a thread that runs only this one loop. */
+/* loop_run_shared_turn() runs one turn of a serving loop on this thread, without waiting for events. It
+ * returns the time until which the loop may sleep, 0 if the loop has more work, or LOOP_ENDED if the loop has
+ * stopped. */
 enum { LOOP_ENDED = -1 };
 int64_t loop_run_shared_turn(struct loop *loop, int64_t now);
 
-/* Ends the process with a message, because the system has refused something that it can't start without. */
+/* Ends the process with an error message, because the system has refused a resource without which the process
+ * can't start. */
 _Noreturn void start_failed(const char *what, int error);
-/* Gives a rare and slow system call a thread of its own, for which nobody waits. False: the system has no more threads. */
+/* Runs fn(arg) on a new detached thread. This is for rare and slow system calls. Returns false if the system
+ * can't create a thread. */
 bool run_in_background(void *(*fn)(void *), void *arg);
 
 void net_start(struct loop *loop);
-void net_make_wakeable(struct loop *loop);       /* for a loop that sleeps in net_wait() */
-void net_wait(struct loop *loop, int64_t until); /* handles socket events until then; INT64_MAX: no limit */
+/* Lets other threads wake this loop while the loop sleeps in net_wait(). */
+void net_make_wakeable(struct loop *loop);
+/* Waits for socket events, at most until the time `until`, and handles them. INT64_MAX means no time
+ * limit. */
+void net_wait(struct loop *loop, int64_t until);
 void net_flush(struct loop *loop);
-/* True if the next turn has work, so the loop must not sleep. */
+/* Returns true if the loop's sockets have work for the next turn, so that the loop must not sleep. */
 bool net_has_pending_work(const struct loop *loop);
 void net_close_all(struct loop *loop);
-bool net_has_no_sockets(const struct loop *loop); /* no connection, no listener */
+/* Returns true if the loop has neither a connection nor a listener. */
+bool net_has_no_sockets(const struct loop *loop);
 void net_end(struct loop *loop);
 
 void log_writer_init(struct io *io);
 void log_writer_end(struct io *io);
 
 enum err err_of_errno(int error);
-void assert_may_block(void); /* a NET loop never waits for a disk */
-enum err descriptor_read(int fd, int64_t at, void *to, size_t len, size_t *got); /* short only at the end */
+/* Fails an assertion if it is called on a NET loop, which must never wait for a disk. */
+void assert_may_block(void);
+/* Reads like pread(), but *got is less than `len` only at the end of the file. */
+enum err descriptor_read(int fd, int64_t at, void *to, size_t len, size_t *got);
 
-/* io_uv_write_back.c */
+/* Write-backs, which write dirty pages to the disk without a sync (io_uv_write_back.c). */
 void write_backs_init(struct io *io);
 void write_backs_drop(struct io *io);
 enum err write_back_range(struct io *io, int fd, int64_t at, int64_t len);
-/* Call it after a sync has succeeded. E_IO: a write-back of that file has failed. */
+/* Call this after a sync of `fd` has succeeded. Returns E_IO if an earlier write of the file's dirty pages
+ * has failed, because the kernel doesn't report that failure again to the sync. */
 enum err write_backs_check(struct io *io, int fd);

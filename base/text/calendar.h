@@ -1,34 +1,43 @@
-/* The Gregorian calendar, for all years, and the parser of dates and times in the forms of ISO 8601. libc's functions would read the time
- * zone from the environment.
+/* Date arithmetic in the Gregorian calendar, for all years, and a parser of dates and times in the forms of
+ * ISO 8601. weir doesn't use libc's functions for this, because they would read the time zone from the
+ * environment.
  *
- * Loop: any. Memory: allocates nothing. */
+ * Any thread may call these functions. They allocate nothing. */
 #pragma once
 #include "base/mem.h"
 
 struct date {
-    int year, month, day; /* months and days begin at 1 */
+    int year, month, day; /* `month` and `day` begin at 1 */
 };
-/* Days count from 1970-01-01. */
+/* Returns the date that is `days` days after 1970-01-01. */
 struct date date_of_days(int64_t days);
-bool date_to_days(struct date date, int64_t *days); /* false: there is no such date */
+/* Sets *days to the days from 1970-01-01 to `date`. Returns false if there is no such date. */
+bool date_to_days(struct date date, int64_t *days);
 
-/* Every syntax accepts 2020-05-26T23:59:58, with a blank in place of the T, with a fraction such as .25, and with Z or +02:00. */
+/* Selects which forms of a time the parser accepts. Every syntax accepts 2020-05-26T23:59:58, optionally with
+ * a blank in place of the T, with a fraction such as .25, and with a zone such as Z or +02:00. */
 enum time_syntax {
-    /* Also t and z. A fraction has at most nine digits, and an offset at most 23 hours. */
+    /* RFC 3339, which also allows a lowercase t and z. A fraction has at most nine digits, and a zone's
+     * offset is at most 23 hours. */
     TIME_SYNTAX_RFC_3339,
-    /* As people type a time: also without the seconds or the whole time, 2020-5-6 1:02, the leap second :60, +02 and +0200. */
+    /* A time as people type it. The seconds or the whole time of day may be missing, and so may leading
+     * zeros, as in 2020-5-6 1:02. Also accepted are the leap second :60, and the zones +02 and +0200. */
     TIME_SYNTAX_TYPED,
-    /* Any beginning that has whole numbers: also 2020, 2020-05, 2020-05-26T, 2020-05-26T23, +02 and +0200. */
+    /* A timestamp that may stop after any complete number, such as 2020, 2020-05, 2020-05-26T or
+     * 2020-05-26T23. Also accepted are the zones +02 and +0200. */
     TIME_SYNTAX_PARTIAL,
 };
 
 struct parsed_time {
-    int64_t seconds; /* since 1970, or since midnight. A text without a zone counts as UTC */
-    int32_t nanos;   /* further digits are dropped */
+    /* Seconds since 1970 for a timestamp, or since midnight for a time of day. A text without a time zone
+     * counts as UTC. */
+    int64_t seconds;
+    int32_t nanos; /* The fraction of the second. Digits beyond the ninth are dropped. */
     bool has_zone;
 };
 
-/* Each of these parses the whole text. Years have four digits, and a time of day has no zone. */
+/* These three functions parse a date, a time of day, and a date with a time. Each returns false unless the
+ * whole text is valid. A year must have four digits, and a time of day can't have a time zone. */
 bool date_parse(struct slice text, enum time_syntax syntax, int64_t *days);
 bool time_of_day_parse(struct slice text, enum time_syntax syntax, struct parsed_time *out);
 bool timestamp_parse(struct slice text, enum time_syntax syntax, struct parsed_time *out);

@@ -1,4 +1,4 @@
-/* Durations as text, in settings and on the command line. */
+/* Parses durations that are written in settings and on the command line. */
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,7 +1,9 @@
-/* The tokens of JSON (RFC 8259), on which all reading of JSON is built. Most code wants json_doc.h or json_scan.h instead.
+/* The tokenizer for JSON (RFC 8259), on which all JSON parsers of weir are built. Most code should use
+ * json_doc.h or json_scan.h instead.
  *
- * The functions are inline because they are the inner loop of most SQL queries. They look at no byte from `end` on. A function that is
- * named after a token expects the token's first byte at `p`, and returns the token's end, or NULL if the token is invalid. */
+ * The functions are inline because they are the inner loop of most SQL queries. They never read a byte at or
+ * after `end`. A function that is named after a token, such as json_skip_number(), expects the token's first
+ * byte at `p`. It returns a pointer past the token's last byte, or NULL if the token is invalid. */
 #pragma once
 #include "base/libc.h"
 #include "base/text/json_scan.h"
@@ -42,8 +44,9 @@ static inline const uint8_t *json_skip_word(const uint8_t *p, const uint8_t *end
     return (size_t)(end - p) >= word.len && memcmp(p, word.p, word.len) == 0 ? p + word.len : NULL;
 }
 
-/* Stops at a quote, a backslash, a control character or a byte that isn't ASCII. It tests eight bytes at once: the first such byte is
- * the first to get its top bit from one of the subtractions, or to have it already. */
+/* Skips the plain ASCII characters of a string. Returns a pointer to the first quote, backslash, control
+ * character or non-ASCII byte, or `end`. The first loop tests eight bytes at once: the first such byte is the
+ * first byte that has its top bit set, either already or by one of the subtractions. */
 static inline const uint8_t *json_skip_plain_text(const uint8_t *p, const uint8_t *end)
 {
     const uint64_t each = 0x0101010101010101;
@@ -60,7 +63,8 @@ static inline const uint8_t *json_skip_plain_text(const uint8_t *p, const uint8_
     return p;
 }
 
-/* Returns the byte for which a backslash and this letter stand, or else 0. */
+/* Returns the byte that the escape of a backslash and `letter` stands for, such as a newline for 'n'. Returns
+ * 0 if there is no such escape. */
 static inline uint8_t json_escaped_byte(uint8_t letter)
 {
     static const uint8_t bytes[256] = {['"'] = '"',  ['\\'] = '\\', ['/'] = '/',  ['b'] = '\b',
@@ -85,7 +89,8 @@ static inline const uint8_t *json_skip_non_ascii(const uint8_t *p, const uint8_t
     return p > start && utf8_ok(slice_of(start, (size_t)(p - start))) ? p : NULL;
 }
 
-/* Skips the valid characters of a string. It stops at the closing quote, at a mistake, or at `end`. */
+/* Skips the valid characters inside a JSON string. Returns a pointer to the closing quote, to the first
+ * invalid character, or `end`. */
 static inline const uint8_t *json_skip_characters(const uint8_t *p, const uint8_t *end)
 {
     while ((p = json_skip_plain_text(p, end)) < end && *p != '"') {
@@ -120,7 +125,8 @@ static inline const uint8_t *json_skip_scalar(const uint8_t *p, const uint8_t *e
     }
 }
 
-/* Also skips the space around it. A value must follow. */
+/* Skips the colon after a member's name, and the white space around the colon. Returns NULL if `p` is NULL,
+ * if there is no colon, or if the text ends after the colon. */
 static inline const uint8_t *json_skip_colon(const uint8_t *p, const uint8_t *end)
 {
     if (!p || (p = json_skip_space(p, end)) == end || *p != ':')
@@ -129,10 +135,11 @@ static inline const uint8_t *json_skip_colon(const uint8_t *p, const uint8_t *en
     return p < end ? p : NULL;
 }
 
-/* Each turn of the loop skips a scalar or an opening bracket with its name, and then all brackets that close there. */
+/* Skips a whole object or array, without recursion. Each iteration skips a member's name if there is one,
+ * then a scalar or an opening bracket, and then all closing brackets that follow. */
 static inline const uint8_t *json_skip_container(const uint8_t *p, const uint8_t *end)
 {
-    uint8_t closers[JSON_DEPTH_MAX + 1]; /* the bracket that ends each depth */
+    uint8_t closers[JSON_DEPTH_MAX + 1]; /* The closing bracket that is expected at each nesting depth. */
 
     closers[0] = 0;
     for (int depth = 0; (p = json_skip_space(p, end)) < end;) {
@@ -162,7 +169,10 @@ static inline const uint8_t *json_skip_value(const uint8_t *p, const uint8_t *en
     return *p == '{' || *p == '[' ? json_skip_container(p, end) : json_skip_scalar(p, end);
 }
 
-/* These two go to the next item after an opening bracket or an item, and return true. Otherwise *p is the container's end, or NULL. */
+/* These two functions iterate over an object or array that ends with the bracket `closer`. json_find_first()
+ * expects *p at the opening bracket, and json_find_next() expects *p just after an item. If another item
+ * follows, they move *p to that item and return true. Otherwise they return false, and set *p past the
+ * closing bracket, or to NULL if the JSON is invalid. */
 static inline bool json_find_first(const uint8_t **p, const uint8_t *end, uint8_t closer)
 {
     *p = json_skip_space(*p + 1, end);
@@ -184,8 +194,9 @@ static inline bool json_find_next(const uint8_t **p, const uint8_t *end, uint8_t
 
 /* ---- strings ---- */
 
-/* Decodes the valid characters between two quotes into `to`, which needs as many bytes as they have. Half of a surrogate pair becomes
- * U+FFFD, and sets *has_half_pair. */
+/* Decodes the escapes in `characters`, which is the valid content of a JSON string without the quotes. Writes
+ * the result to `to`, which needs characters.len bytes. An unpaired surrogate becomes U+FFFD, and sets
+ * *has_half_pair. */
 struct slice json_unescape(uint8_t *to, struct slice characters, bool *has_half_pair);
 
 static inline const uint8_t *json_take_string(struct arena *a, const uint8_t *p, const uint8_t *end,

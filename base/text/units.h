@@ -1,6 +1,6 @@
-/* Amounts as a person reads them. */
+/* Formats sizes and durations for people to read. */
 #pragma once
 #include "base/mem.h"
 
-const char *text_of_bytes(struct arena *a, int64_t bytes);      /* "1.5 GB" */
-const char *text_of_duration(struct arena *a, int64_t seconds); /* "2 h 5 min" */
+const char *text_of_bytes(struct arena *a, int64_t bytes);      /* returns a text such as "1.5 GB" */
+const char *text_of_duration(struct arena *a, int64_t seconds); /* returns a text such as "2 h 5 min" */

@@ -1,13 +1,15 @@
-/* Helpers for the field tables. Private to decode.c, encode.c, json.c and value.c. */
+/* Helpers for working with the generated tables that describe the fields of Kafka's messages (wire.h).
+ * Private to decode.c, encode.c, json.c and value.c. */
 #pragma once
 #include "proto/wire.h"
 
-enum { PROTO_STRING_MAX = 32767 }; /* bytes of a string, compact or not */
+/* The longest string in the protocol, in bytes. It also applies to compact strings. */
+enum { PROTO_STRING_MAX = 32767 };
 
-/* Generic type for accessing a field that points to a struct. */
+/* The type through which generic code accesses any message field that is a pointer to a struct. */
 typedef void *proto_pointer __attribute__((may_alias));
 
-/* Generic type for accessing an array field. */
+/* The type through which generic code accesses any message field that is an array. */
 struct __attribute__((may_alias)) proto_array {
     void *v;
     int32_t n;
@@ -33,13 +35,15 @@ static inline size_t proto_kind_size(int kind)
     return sizes[kind];
 }
 
-/* The size in memory of the field's value, or of one element if it is an array. */
+/* Returns the size in memory of the field's value, or of one element if the field is an array. */
 static inline size_t proto_item_size(const struct proto_field *f)
 {
     return f->kind == PROTO_STRUCT ? f->sub->size : proto_kind_size(f->kind);
 }
 
-/* Most fields are integers of 32 or 64 bits, and a Fetch has thousands. So the loops over a struct's fields handle those themselves. */
+/* Returns true if the field is a single value of this kind, and not an array. The loops over a struct's
+ * fields use this for a fast path: most fields are integers of 32 or 64 bits, and a Fetch has thousands of
+ * them. */
 static inline bool proto_is_single(const struct proto_field *f, enum proto_kind kind)
 {
     return f->kind == kind && !(f->flags & PROTO_ARRAY);
@@ -47,5 +51,6 @@ static inline bool proto_is_single(const struct proto_field *f, enum proto_kind 
 
 bool proto_field_is_default(const struct proto_field *f, const void *at);
 
-/* Finds a top-level field by its name in Kafka's JSON. Returns NULL if there is none. */
+/* Finds a top-level field of the type by the name that it has in Kafka's JSON schema. Returns NULL if there
+ * is no such field. */
 const struct proto_field *proto_field_find(const struct proto_type *t, const char *name);

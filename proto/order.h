@@ -1,4 +1,5 @@
-/* The ascending order of Kafka's basic types, for qsort() and bsearch(). Each also orders structs that begin with such a value. */
+/* Comparison functions for qsort() and bsearch(), which sort Kafka's basic types in ascending order. Each
+ * function also works for structs whose first field has that type. */
 #pragma once
 #include "proto/uuid.h"
 

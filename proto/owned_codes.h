@@ -1,15 +1,16 @@
-/* The codes and limits of the APIs ListOwned and RemoveOwned. */
+/* The codes and limits of ListOwned and RemoveOwned. These APIs of weir list and remove the items that one
+ * user owns, such as groups, transactional ids and topics. */
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>
 
 enum owned_kind { OWNED_GROUPS, OWNED_TRANSACTIONAL_IDS, OWNED_TOPICS, OWNED_SETTINGS, OWNED_KINDS };
 
-/* In place of the time of an item's last use. */
-#define OWNED_IN_USE      INT64_MAX /* it has members, or an open transaction */
+/* Special values that can stand in place of the time at which an item was last used. */
+#define OWNED_IN_USE      INT64_MAX /* the item has members or an open transaction right now */
 #define OWNED_USE_UNKNOWN INT64_C(-1)
 
-enum { OWNED_REMOVALS_MAX = 100 }; /* in one request */
+enum { OWNED_REMOVALS_MAX = 100 }; /* the most items that one RemoveOwned request removes */
 
 static inline bool owned_is_idle(int64_t last_used_ms, int64_t since_ms)
 {

@@ -1,11 +1,13 @@
-/* Encodes and decodes the messages of .proto files. protobuf-c does the work, with the node's memory. */
+/* Encodes and decodes the messages that weir's own .proto files define. This wraps protobuf-c, so that the
+ * library allocates from the node's memory. */
 #pragma once
 #include "base/mem.h"
 #include <protobuf-c/protobuf-c.h>
 
-/* Adds the encoded message to `out`. */
+/* Encodes the message, and appends the bytes to `out`. */
 void protobuf_encode(const ProtobufCMessage *message, struct bytes *out);
 
-/* Returns a message of that type. It lies in the arena, with copies of all its bytes, so the arena's limit bounds what hostile input
- * can take. Unknown fields are kept without being parsed. NULL: the bytes are malformed, or the arena is full. */
+/* Decodes `bytes` as a message of this type. The message is allocated from the arena, with copies of all its
+ * strings and bytes, so the arena's limit bounds the memory that hostile input can take. Unknown fields are
+ * kept without being parsed. Returns NULL if the bytes are malformed, or the arena is full. */
 void *protobuf_decode(const ProtobufCMessageDescriptor *type, struct slice bytes, struct arena *a);

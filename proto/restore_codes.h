@@ -1,4 +1,5 @@
-/* The codes and limits of the APIs RestoreMetadata and RestoreRecords. */
+/* The codes and limits of RestoreMetadata and RestoreRecords. With these APIs of weir, `weir restore` writes
+ * a backup into a running cluster. */
 #pragma once
 #include <stdint.h>
 
@@ -6,24 +7,31 @@
 #define SETTING_RESTORE_PROGRESS "restore.progress"
 #define SETTING_DEAD_LETTERS     "errors.deadletterqueue.topic.name"
 
-/* Set in the producer id of each restored batch. No cluster hands out such an id, so no live producer inherits a restored one's state.
- * A second restore may give two producers one id. That is harmless: the first restore has ended all transactions of the older one. */
+/* A restore sets this bit in the producer id of each restored batch. No cluster hands out an id with this
+ * bit, so no live producer inherits the state of a restored producer. Restoring a backup of a restored
+ * cluster may give two old producers the same id. That is harmless, because the first restore has ended all
+ * transactions of the older producer. */
 #define RESTORED_PRODUCER (INT64_C(1) << 62)
 
 enum restore_action { RESTORE_DESCRIBE, RESTORE_CREATE, RESTORE_OPEN, RESTORE_CLOSE, RESTORE_MARK_DAMAGED };
 
-/* How far the restore of a whole cluster has come. */
+/* The stages of the restore of a whole cluster from a backup, in their order. */
 enum restore_stage {
     RESTORE_NOT_BEGUN,
-    RESTORE_CREATING, /* settings, closed topics, and groups' offsets */
-    RESTORE_SECURING, /* ACLs and users */
-    RESTORE_OPENING,  /* each topic gets its records, and opens. The quotas follow the last one */
+    /* Creates the settings, the topics, and the groups' offsets. The topics are still closed to clients. */
+    RESTORE_CREATING,
+    RESTORE_SECURING, /* creates the ACLs and the users */
+    /* Fills each topic with its records, and then opens the topic to clients. The quotas are restored after
+     * the last topic. */
+    RESTORE_OPENING,
     RESTORE_FINISHED
 };
 
 enum {
-    RESTORE_ITEMS_MAX = 200,         /* in each list of a RestoreMetadata request */
-    RESTORE_PARTITIONS_MAX = 100000, /* that one such request creates */
-    RESTORE_POINT_MAX = 500,         /* bytes of its Point */
-    RESTORE_BATCHES_MAX = 4096       /* of a partition in RestoreRecords; more are ignored */
+    RESTORE_ITEMS_MAX = 200,         /* the most items in each list of a RestoreMetadata request */
+    RESTORE_PARTITIONS_MAX = 100000, /* the most partitions that one RestoreMetadata request creates */
+    /* The most bytes in the field Point of a RestoreMetadata request, which names the restore point. */
+    RESTORE_POINT_MAX = 500,
+    /* The most batches for one partition in a RestoreRecords request. Further batches are ignored. */
+    RESTORE_BATCHES_MAX = 4096
 };

@@ -1,9 +1,11 @@
-/* How a record names the schema of its key or its value, as Confluent's serializers do it:
+/* Reads the reference by which a record names the schema of its key or its value, in the format of
+ * Confluent's serializers. A reference has one of two forms:
+ * - the byte 0, followed by the schema's id in four bytes
+ * - the byte 1, followed by the schema's GUID in 16 bytes
  *
- *     0, and the id in four bytes       or       1, and the GUID in 16 bytes
- *
- * These bytes are the value of the record's last header __key_schema_id or __value_schema_id. Only if there is no such header, or if its
- * value is null, they stand in front of the key or the value. Protobuf's message indexes follow them in either place. */
+ * The reference is the value of the record's last header named __key_schema_id or __value_schema_id. If there
+ * is no such header, or the header's value is null, the reference is at the beginning of the key or the
+ * value. For protobuf, the message indexes follow the reference in either place. */
 #pragma once
 #include "proto/bigend.h"
 #include "proto/uuid.h"
@@ -13,7 +15,8 @@
 
 enum { SCHEMA_NUMBER_BYTES = 5, SCHEMA_GUID_BYTES = 17, GUID_TEXT_LEN = 36 };
 
-/* At most one of the two isn't zero. It has no padding, so it can be the key of a map. */
+/* Identifies a schema by its numeric id or by its GUID. At most one of the two fields is nonzero. The struct
+ * has no padding, so its bytes can be the key of a map. */
 struct schema_id {
     int32_t number;
     struct uuid guid;
@@ -24,8 +27,10 @@ static inline bool schema_id_is_none(struct schema_id id)
     return id.number == 0 && uuid_is_zero(id.guid);
 }
 
-/* Reads no more than SCHEMA_GUID_BYTES. In front of a key or a value only a number counts: serializers put no GUID there, and many
- * values without a schema begin with a 1. */
+/* Parses the schema reference at the beginning of `bytes`, and reads at most SCHEMA_GUID_BYTES. Returns a
+ * zeroed id if there is no reference. A GUID is recognized only in a record header (`is_header`). Serializers
+ * put no GUID in front of a key or a value, and many values without a schema happen to begin with the byte
+ * 1. */
 static inline struct schema_id schema_id_read(struct slice bytes, bool is_header)
 {
     struct schema_id id = {0};
@@ -37,16 +42,19 @@ static inline struct schema_id schema_id_read(struct slice bytes, bool is_header
     return id;
 }
 
-/* Whoever encodes a key or a value owns its header. A header from elsewhere would make readers decode the new bytes with the schema of
- * other bytes. So it may be passed on only with a key or a value that is copied as it is. */
+/* Returns true if the record header `name` must be dropped when a new record is derived from another record.
+ * A schema id header may be passed on only if its key or value is copied unchanged (`copies_key`,
+ * `copies_value`). If the key or value is encoded anew, the old header would make consumers decode the new
+ * bytes with the wrong schema. */
 static inline bool schema_header_is_stale(struct slice name, bool copies_key, bool copies_value)
 {
     return (!copies_key && slice_eq(name, SLICE(KEY_SCHEMA_HEADER))) ||
            (!copies_value && slice_eq(name, SLICE(VALUE_SCHEMA_HEADER)));
 }
 
-/* A GUID's text has hexadecimal digits in five groups, as in 1c3bd0a2-77f1-09e4-5a6b-00c2d94e81f3. It ends with a NUL. */
+/* Formats a GUID as a NUL-terminated text of hexadecimal digits in five groups, such as
+ * 1c3bd0a2-77f1-09e4-5a6b-00c2d94e81f3. */
 void guid_text(struct uuid guid, char text[GUID_TEXT_LEN + 1]);
 bool guid_parse(struct slice text, struct uuid *out);
-/* for messages; returns `text` */
+/* Formats the schema's id or GUID for a message to a person. Returns `text`. */
 const char *schema_id_text(struct schema_id id, char text[GUID_TEXT_LEN + 1]);

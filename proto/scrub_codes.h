@@ -1,24 +1,29 @@
-/* The codes of the API Scrub. Each action responds with the status of the selected partitions. A restart ends a scrub, so a client that
- * polls compares the responses' Incarnation. */
+/* The codes of Scrub, weir's API for checking a broker's logs for damaged records. Each action responds with
+ * the status of the selected partitions. A restart of the broker ends a running scrub, so a client that polls
+ * should check that the field Incarnation stays the same in all responses. */
 #pragma once
 
 enum scrub_action {
     SCRUB_STATUS,
     SCRUB_START,
-    /* Gives up the damaged offsets in the range, on the partition's leader. INVALID_REQUEST: there are none. OPERATION_NOT_ATTEMPTED: a
-     * repair is running. */
+    /* Declares the damaged offsets in the requested range to be lost for good. Send this to the partition's
+     * leader. The response is INVALID_REQUEST if the range has no damaged offsets, and
+     * OPERATION_NOT_ATTEMPTED if a repair is running. */
     SCRUB_SKIP,
-    /* Only looks for missing first segments, until StartsLeft is 0. weir 0.3.0 responds with INVALID_REQUEST. */
+    /* Starts a quick check, which only looks for logs whose first segments are missing. The check has
+     * finished when the response's StartsLeft is 0. weir 0.3.0 lacks this action, and responds with
+     * INVALID_REQUEST. */
     SCRUB_CHECK_STARTS,
 };
 
 enum scrub_outcome {
-    /* Of damaged offsets. */
+    /* The first four outcomes each describe a range of damaged offsets. */
     SCRUB_REPAIRED,
     SCRUB_REPAIRING,
-    SCRUB_REPAIR_WAITS, /* an attempt has failed, or a replica couldn't be asked */
-    SCRUB_LOST,         /* no replica has them */
-    /* These have no offsets. */
+    /* The repair waits, because an attempt has failed or another replica couldn't be asked. */
+    SCRUB_REPAIR_WAITS,
+    SCRUB_LOST, /* no replica has the damaged records */
+    /* The remaining outcomes come without a range of offsets. */
     SCRUB_REINDEXED,
     SCRUB_UNREADABLE,
     SCRUB_OUTCOMES

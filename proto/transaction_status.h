@@ -1,7 +1,7 @@
 /* The states of a transaction, as its coordinator stores them and as tools show them. */
 #pragma once
 
-/* The numbers are those in Kafka's records. */
+/* The states of a transaction. Their numbers are the same as in Kafka's records in __transaction_state. */
 enum transaction_status {
     TRANSACTION_EMPTY,
     TRANSACTION_ONGOING,
@@ -11,7 +11,8 @@ enum transaction_status {
     TRANSACTION_COMPLETE_ABORT,
     TRANSACTION_STATUSES
 };
-enum { TRANSACTION_STATE_NAMES = 8 }; /* with the two transient states that only Kafka uses */
+/* The number of states that have a name, including two transient states that only Kafka uses. */
+enum { TRANSACTION_STATE_NAMES = 8 };
 
 /* Returns Kafka's name for a state, such as "Ongoing", or NULL if the number is unknown. */
 const char *transaction_state_name(int state);

@@ -1,4 +1,4 @@
-/* Kafka's UUIDs: comparison, and their text of 22 characters in base64url. */
+/* Compares, formats and parses Kafka's UUIDs. The text of a UUID has 22 characters in base64url. */
 #pragma once
 #include "base/mem.h"
 
@@ -18,5 +18,7 @@ static inline bool uuid_is_zero(struct uuid u)
     return uuid_eq(u, (struct uuid){{0}});
 }
 
-void uuid_text(struct uuid u, char text[UUID_TEXT_LEN + 1]); /* with a NUL at the end */
-bool uuid_parse(struct slice text, struct uuid *out);        /* false: not 22 characters of base64url */
+/* Writes the UUID as NUL-terminated text in base64url. */
+void uuid_text(struct uuid u, char text[UUID_TEXT_LEN + 1]);
+/* Parses a UUID. Returns false unless `text` is 22 characters of base64url. */
+bool uuid_parse(struct slice text, struct uuid *out);

@@ -1,5 +1,6 @@
-/* Variable-length integers: seven bits per byte, least significant first. A set top bit means that more bytes follow. Lengths and tags are
- * unsigned; the fields of records use zigzag encoding (0, -1, 1, -2 …). */
+/* Reads and writes variable-length integers. Each byte has seven bits of the number, least significant bits
+ * first, and a set top bit means that more bytes follow. In Kafka's messages, lengths and tags are unsigned
+ * varints. The fields of records are signed, in zigzag encoding (0, -1, 1, -2 …). */
 #pragma once
 #include "base/mem.h"
 
@@ -28,7 +29,8 @@ static inline uint8_t *varint_write(uint8_t *to, uint64_t v)
     return to;
 }
 
-/* Reads the number at *p and moves *p past it. false: it doesn't end before `end`, or has more than 64 bits. */
+/* Reads the unsigned varint at *p, and moves *p past it. Returns false if the varint doesn't end before
+ * `end`, or has more than 64 bits. */
 static inline bool varint64_read(const uint8_t **p, const uint8_t *end, uint64_t *out)
 {
     const uint8_t *at = *p;
@@ -49,7 +51,7 @@ static inline bool varint64_read(const uint8_t **p, const uint8_t *end, uint64_t
     return false;
 }
 
-/* Like varint64_read(), for 32 bits and at most five bytes. */
+/* Like varint64_read(), but the number may have at most 32 bits and five bytes. */
 static inline bool varint32_read(const uint8_t **p, const uint8_t *end, uint32_t *out)
 {
     const uint8_t *at = *p;

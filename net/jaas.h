@@ -1,13 +1,15 @@
-/* Reads login modules in Java's JAAS syntax. sasl.jaas.config has one module:
+/* Parses login modules in Java's JAAS syntax, which configure SASL. The setting sasl.jaas.config has one
+ * module:
  *
  *     org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="secret";
  *
- * A JAAS file has sections of them. KAFKA_OPTS names it, as -Djava.security.auth.login.config=FILE:
+ * A JAAS file has named sections, each with a list of modules. The environment variable KAFKA_OPTS names the
+ * file, with -Djava.security.auth.login.config=FILE:
  *
  *     KafkaServer { MODULE; MODULE; };
  *
- * Memory: from the arena.
- * Errors: `why` never quotes an option's value, which may be a password. */
+ * Memory: results are allocated from the arena.
+ * Errors: the message in `why` never quotes an option's value, because the value may be a password. */
 #pragma once
 #include "base/containers/vector.h"
 #include "base/err.h"
@@ -16,28 +18,34 @@ struct jaas_option {
     const char *name, *value;
 };
 struct jaas {
-    const char *module;         /* the name of its class; NULL: there is no module */
-    VECTOR(struct jaas_option); /* if a name occurs twice, the last one counts */
+    const char *module;         /* the login module's class name, or NULL if there is no module */
+    VECTOR(struct jaas_option); /* the module's options; if a name occurs twice, the last value is used */
 };
 
-/* If it returns false, `why` has the reason. */
+/* Parses one login module, as in sasl.jaas.config. After an error, returns false and writes the reason to
+ * `why`. */
 bool jaas_parse(const char *text, struct arena *a, struct jaas *out, char *why, size_t why_size);
-const char *jaas_option(const struct jaas *j, const char *name); /* NULL: not given */
+/* Returns the value of the module's option `name`, or NULL if the option isn't given. */
+const char *jaas_option(const struct jaas *j, const char *name);
 bool jaas_option_is_true(const struct jaas *j, const char *name);
-bool jaas_is_module(const struct jaas *j, const char *class); /* PlainLoginModule, whatever its package */
+/* Returns true if the module has this class name, such as "PlainLoginModule", in any Java package. */
+bool jaas_is_module(const struct jaas *j, const char *class);
 
-/* A JAAS file as net/jaas_file.h has read it. */
+/* A JAAS file that jaas_file_read() has read (net/jaas_file.h). */
 struct jaas_file {
-    const char *path;         /* NULL: there is none */
-    const char *text;         /* NULL: it can't be read */
-    enum err err;             /* why not */
-    const char *java_options; /* KAFKA_OPTS; its -DNAME=VALUE replace ${NAME} in the file */
+    const char *path; /* NULL if no JAAS file is configured */
+    const char *text; /* the file's content, or NULL if the file can't be read */
+    enum err err;     /* the error if the file can't be read */
+    /* The value of KAFKA_OPTS. Each -DNAME=VALUE in it replaces ${NAME} in the file. */
+    const char *java_options;
 };
 
-/* The file that these options of Java name. NULL: they name none, or java_options is NULL. */
+/* Returns the path of the JAAS file that the Java options name. Returns NULL if they name no such file, or if
+ * `java_options` is NULL. */
 const char *jaas_file_path(const char *java_options, struct arena *a);
-/* Finds the module of a class. A listener uses the section <listener in lower case>.KafkaServer if the file has it, else KafkaServer.
- * A client, whose `listener` is NULL, uses KafkaClient. out->module is NULL if there is no file, section or such module. If it
- * returns false, `why` has the reason. */
+/* Finds the login module of the class `class` in a JAAS file. For a listener, the section is <listener in
+ * lower case>.KafkaServer if the file has that section, and otherwise KafkaServer. For a client, pass NULL as
+ * `listener`, and the section is KafkaClient. out->module is NULL if there is no file, no such section or no
+ * such module. After an error, returns false and writes the reason to `why`. */
 bool jaas_file_find(const struct jaas_file *file, const char *listener, const char *class, struct arena *a,
                     struct jaas *out, char *why, size_t why_size);

@@ -1,10 +1,12 @@
-/* Reads a file with keys, certificates or logins. A client's dynamic setting may name any file, so the size is limited. */
+/* Reads a file with keys, certificates or logins. The file's size is limited, because a client that changes a
+ * dynamic setting can make the broker read any file. */
 #pragma once
 #include "base/whole_file.h"
 
 enum { KEY_FILE_MIB_MAX = 4 };
 
-/* E_INVALID_CONFIG: the file is too large, and nothing was read. */
+/* Appends the file's content to `to`. Returns E_INVALID_CONFIG, without reading anything, if the file is
+ * larger than KEY_FILE_MIB_MAX MiB. */
 static inline enum err key_file_read(struct io *io, const char *path, struct bytes *to)
 {
     enum err err = whole_file_read(io, path, KEY_FILE_MIB_MAX << 20, to);

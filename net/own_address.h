@@ -1,4 +1,5 @@
-/* Tells this machine from others, by the kernel's routes. Any thread; nothing is sent. */
+/* Tells whether an IP address belongs to this machine, by asking the kernel for the route to the address. No
+ * packet is sent. Any thread may call it. */
 #pragma once
 #include "base/io.h"
 

@@ -1,13 +1,14 @@
-/* TLS without a socket: received bytes go in, and bytes for the peer come out. stream.h connects it to a socket.
+/* TLS on OpenSSL, without a socket. The caller passes in the bytes that it has received, and takes out the
+ * bytes to send to the peer. stream.h connects this module to a socket.
  *
- *   struct tls_context   certificates, keys and rules of a listener or a client. It never changes, and
- *                        connections of any loop share it. For new certificates, a new context is made.
- *   struct tls           one connection, used by one thread at a time
+ * - A struct tls_context has the certificates, keys and settings of a listener or a client. A context never
+ *   changes, and connections on any loop share it. New certificates need a new context.
+ * - A struct tls is one connection. Only one thread at a time may use it.
  *
- * Memory: tls_receive() borrows its bytes until tls_receive_end(). OpenSSL itself allocates with
- *         malloc(): about 10 KB for each connection, and 34 KB more while records are in progress. A
- *         handshake takes about 50 KB; a hostile client can make it twice as much.
- * Errors: `why` and tls_error_text() are sentences for a log line. */
+ * Memory: the bytes that are passed to tls_receive() must stay valid until tls_receive_end(). OpenSSL itself
+ *         allocates with malloc(): about 10 KB for each connection, and 34 KB more while TLS records are in
+ *         progress. A handshake takes about 50 KB, and a hostile client can double that.
+ * Errors: `why` and tls_error_text() give a sentence for a log line. */
 #pragma once
 #include "base/io.h"
 #include "net/security_settings.h"
@@ -15,63 +16,78 @@
 struct tls;
 struct tls_context;
 
-/* Reads files, so it needs a DISK loop or the main thread. Settings: ssl.* with Kafka's names and defaults. The format
- * of a key store is found from its content, whatever ssl.keystore.type says.
- * E_INVALID_CONFIG, or the error of a file. */
+/* Creates a TLS context from the settings ssl.*, which have Kafka's names and defaults. This reads files, so
+ * call it on a DISK loop or the main thread. The format of a key store is detected from its content, whatever
+ * ssl.keystore.type says. Returns E_INVALID_CONFIG for an invalid setting, or the error from reading a
+ * file. */
 enum err tls_context_new(struct io *io, const struct security_settings *settings, bool server, char *why,
                          size_t why_size, struct tls_context **out);
-/* Converts a key store or trust store to PEM text, for client libraries that read only PEM. key: NULL for a trust
- * store. If it returns false, `why` has the reason. */
+/* Converts a key store or a trust store to PEM text, for client libraries that read only PEM. For a trust
+ * store, pass NULL as `key`. After an error, returns false and writes the reason to `why`. */
 bool tls_store_as_pem(struct slice store, const char *store_password, const char *key_password,
                       struct bytes *certificates, struct bytes *key, char *why, size_t why_size);
-/* Gives the HTTP client the certificates and rules of a client's context. */
+/* tls_context_export() copies the certificates and settings of a client's TLS context into the struct that
+ * the HTTP client needs (base/http_client.h). */
 struct http_tls;
 void tls_context_export(const struct tls_context *c, struct arena *a, struct http_tls *out);
-/* Lets clients choose between HTTP/2 and HTTP/1.1 by ALPN. Call it before the context has a connection. */
+/* Lets clients choose between HTTP/2 and HTTP/1.1 by ALPN. Call this before any connection uses the
+ * context. */
 void tls_context_offer_http2(struct tls_context *c);
-struct tls_context *tls_context_ref(struct tls_context *c); /* any thread */
-void tls_context_unref(struct tls_context *c);              /* any thread; NULL is fine */
+struct tls_context *tls_context_ref(struct tls_context *c); /* Adds a reference. Any thread may call this. */
+/* Releases a reference. Any thread may call this, and `c` may be NULL. */
+void tls_context_unref(struct tls_context *c);
 
-/* When the first certificate expires, in seconds since 1970; INT64_MAX: there is none. */
+/* The earliest expiry times among the certificates of a TLS context, in seconds since 1970. A time is
+ * INT64_MAX if there is no such certificate. */
 struct tls_expiry {
-    int64_t chain;   /* of its own certificate and the issuers, in either store */
-    int64_t trusted; /* of all in the trust store */
+    /* The earliest expiry among the context's own certificate and that certificate's issuers, whether they
+     * are in the key store or in the trust store. */
+    int64_t chain;
+    int64_t trusted; /* the earliest expiry among all certificates in the trust store */
 };
 struct tls_expiry tls_context_expiry(const struct tls_context *c);
 
-/* host: the name or address that the server's certificate must have (ssl.endpoint.identification.algorithm); NULL for
- * servers. */
+/* Creates the TLS state of one connection. For a client, `host` is the name or address that the server's
+ * certificate must have (see ssl.endpoint.identification.algorithm). For a server, `host` is NULL. */
 struct tls *tls_new(struct tls_context *c, struct io *io, const char *host);
 void tls_free(struct tls *t);
 
 enum tls_result {
     TLS_DONE,
-    TLS_MORE,   /* more bytes from the peer are needed */
-    TLS_ENDED,  /* the peer has closed the connection cleanly */
-    TLS_FAILED, /* close the connection after sending `out`, which may hold an alert with the reason */
+    TLS_MORE,  /* more bytes from the peer are needed */
+    TLS_ENDED, /* the peer has closed the connection cleanly */
+    /* TLS has failed. Send the output buffer, which may hold an alert with the reason, and then close the
+     * connection. */
+    TLS_FAILED,
 };
 
 void tls_receive(struct tls *t, struct slice in);
-size_t tls_unread_bytes(const struct tls *t); /* bytes at the end of `in` that haven't been used */
-void tls_receive_end(struct tls *t);          /* `in` isn't valid any more */
+/* Returns how many bytes at the end of the input of tls_receive() haven't been consumed yet. */
+size_t tls_unread_bytes(const struct tls *t);
+/* Declares that the input that was passed to tls_receive() is no longer valid. */
+void tls_receive_end(struct tls *t);
 enum tls_result tls_handshake(struct tls *t);
 enum tls_result tls_read(struct tls *t, struct slice to, size_t *got);
-bool tls_has_plaintext(const struct tls *t); /* decrypted bytes wait for tls_read() */
+bool tls_has_plaintext(const struct tls *t); /* Returns true if decrypted bytes are waiting for tls_read(). */
 enum tls_result tls_write(struct tls *t, struct slice from);
-void tls_send_close_notify(struct tls *t);      /* adds the end of the connection to `out` */
-struct bytes *tls_output_buffer(struct tls *t); /* for the peer; the caller empties it */
+/* Appends the alert that announces the connection's end to the output buffer. */
+void tls_send_close_notify(struct tls *t);
+/* Returns the buffer with the bytes to send to the peer. The caller empties the buffer. */
+struct bytes *tls_output_buffer(struct tls *t);
 const char *tls_error_text(const struct tls *t);
 
 enum tls_fault {
     TLS_FAULT_NO_HANDSHAKE, /* the peer has closed the connection, or sent something that isn't TLS */
-    TLS_FAULT_AUTHORITY,    /* no trusted authority has issued its certificate */
-    TLS_FAULT_HOST,         /* its certificate is for another host */
+    TLS_FAULT_AUTHORITY,    /* no trusted certificate authority has issued the peer's certificate */
+    TLS_FAULT_HOST,         /* the peer's certificate is for another host */
     TLS_FAULT_OTHER,
 };
-enum tls_fault tls_fault(const struct tls *t); /* the kind of tls_error_text() */
-/* Explains why OpenSSL hasn't accepted a certificate. verdict: one of its X509_V_ERR_*. */
+/* Returns the kind of the failure that tls_error_text() describes. */
+enum tls_fault tls_fault(const struct tls *t);
+/* Classifies why OpenSSL has rejected a certificate, and writes a message to `why`. `verdict` is one of
+ * OpenSSL's X509_V_ERR_* codes. */
 enum tls_fault tls_fault_of_verdict(long verdict, char *why, size_t why_size);
 
-/* The subject of the peer's certificate as Java's X500Principal.getName() writes it: "CN=client,O=Example". False: the peer sent no
- * certificate. */
+/* Writes the subject of the peer's certificate to `to`, as Java's X500Principal.getName() formats it:
+ * "CN=client,O=Example". Returns false if the peer has sent no certificate. */
 bool tls_peer_name(const struct tls *t, struct bytes *to);

@@ -1,22 +1,36 @@
-/* The client of brokers and tools: sends generated request structs to the right node, negotiates versions and
- * pipelines.
+/* The Kafka client that weir's brokers and command-line tools use. It sends a request to the right node,
+ * connects and logs in if necessary, negotiates the API version, and pipelines requests. A "call" (struct
+ * client_call) is one request together with its response.
  *
- * Loop:   a NET or SERVING loop; every call and callback runs there.
- * Memory: a call is lent, with `in` and `arena`, until `done`. The response and the frame that it points into
- *         come from `arena`, which must have no limit.
- * Limits: a response may take RESPONSE_USUAL_MAX, plus 16 times the size of its request (for a result of each element), plus
- *         `response_more` of the call and of the client. That holds for its frame, and again for what is decoded from it.
- *         The frame may also have the call's `records_max`.
- * Order:  calls to one node leave in the order given. `done` runs once for each, never inside client_send().
- * Names:  between nodes, a host name may lead to an address that its node has left. So the other end must confirm its node id and
- *         cluster id before the login, if it has version 5 of ApiVersions; else E_BROKER_NOT_AVAILABLE. If the name fails, or is silent
- *         for a moment, the address at which the node was last seen is tried. TLS checks the name there too, the confirmation is
- *         required, and a failure there proves nothing: calls get the name's error.
- * Errors: call->err is E_OK if a response came, whatever it says. Else E_REFUSED, E_RESET, E_EOF or E_TIMEOUT;
- *         E_TLS, or an error of SASL (client_error_text() has the reason); E_NOENT (no such host); E_UNSUPPORTED_VERSION (no
- *         common version, or none that can express the request); E_UNKNOWN_TOPIC_OR_PARTITION or
- *         E_BROKER_NOT_AVAILABLE (no such target); E_CANCELED (client_close()); E_MESSAGE_TOO_LARGE (the
- *         response exceeds its limit; it is dropped, and the connection goes on). */
+ * Loop:   a client belongs to one NET or SERVING loop. All its functions and callbacks run on that loop.
+ * Memory: a call, its request `in` and its `arena` must stay valid until `done`. The decoded response, and
+ *         the raw bytes (the "frame") into which it points, are allocated from `arena`, which must have no
+ *         limit.
+ * Order:  calls to one node are sent in the order of client_send(). `done` runs once for each call, and never
+ *         inside client_send().
+ *
+ * The size of a response is limited to the sum of RESPONSE_USUAL_MAX, 16 times the request's size (which
+ * allows a result for each element of the request), and the `response_more` of the call and of the client.
+ * This limit applies to the frame, and separately to the decoded structs. The frame may be larger by the
+ * call's `records_max`.
+ *
+ * Names: when a node calls another node, DNS may still return an old address, which now belongs to a
+ * different node. So before the login, the other end must confirm its node id and cluster id, if it supports
+ * version 5 of ApiVersions. Otherwise the call fails with E_BROKER_NOT_AVAILABLE. If connecting by the host
+ * name fails, or gets no response for a moment, the client tries the address from which the node was last
+ * seen (seen_addresses.h). At that address, TLS still checks the host name, and the confirmation is
+ * mandatory. That address is only a guess, so if it fails too, the calls get the error of the host name.
+ *
+ * call->err is E_OK if a response has arrived, whatever error codes the response contains. Otherwise
+ * call->err is:
+ * - E_REFUSED, E_RESET, E_EOF or E_TIMEOUT.
+ * - E_TLS or an error of SASL. client_error_text() has the reason.
+ * - E_NOENT: there is no such host.
+ * - E_UNSUPPORTED_VERSION: there is no common API version, or none that can express the request.
+ * - E_UNKNOWN_TOPIC_OR_PARTITION or E_BROKER_NOT_AVAILABLE: the call's target doesn't exist.
+ * - E_CANCELED: client_close() was called.
+ * - E_MESSAGE_TOO_LARGE: the response exceeds its limit. The response is dropped, and the connection stays
+ *   open. */
 #pragma once
 #include "base/io.h"
 #include "net/client/connect_error.h"
@@ -35,27 +49,41 @@ enum { RESPONSE_SMALL_MAX = 16 * 1024, RESPONSE_USUAL_MAX = 256 * 1024, CLIENT_P
 
 struct client_options {
     struct io *io;
-    struct loop *net;           /* of the client */
-    struct pool_queue *dialing; /* that loop's queue for lookups, TLS handshakes and logins */
-    /* host:port, separated by commas; [v6]:port. The first that responds is used. NULL: client_set_address() gives all addresses */
+    struct loop *net; /* the event loop on which the client runs */
+    /* The queue in the thread pool for this loop's DNS lookups, TLS handshakes and logins. */
+    struct pool_queue *dialing;
+    /* The bootstrap servers: a comma-separated list of host:port, or [address]:port for IPv6. The first
+     * server that responds is used. NULL if the caller supplies the addresses of all nodes with
+     * client_set_address(). */
     const char *bootstrap;
     const char *client_id;
-    const char *software_version; /* sent in ApiVersions with the name weir */
-    int64_t timeout_ns;           /* of a call without its own timeout, including the connection setup */
-    /* socket.connection.setup.timeout.ms: how long one address may take to accept before the next is tried.
-     * It doubles with each silent address, up to the second value. 0: as long as the calls wait. */
+    const char *software_version; /* the version that ApiVersions reports, beside the software name "weir" */
+    /* The timeout of each call that has no timeout of its own. It includes the time for setting up the
+     * connection. */
+    int64_t timeout_ns;
+    /* Like Kafka's socket.connection.setup.timeout.ms and its maximum. `setup_ns` is how long one address may
+     * take to accept a connection before the next address is tried. That time doubles with each address that
+     * doesn't respond, up to `setup_max_ns`. With 0, the client waits until the calls time out. */
     int64_t setup_ns, setup_max_ns;
-    size_t response_more;             /* for all calls, once the connection is ready */
-    struct client_security *security; /* NULL: plain text. The client takes a reference of its own */
-    /* A connection is ready. Gives the node's API versions, lent for the callback, which must not call the
-     * client. The node id is -1 for the bootstrap connection. May be NULL. */
+    /* Extra bytes that the response of any call may have beyond the usual size limit, once the connection is
+     * ready. */
+    size_t response_more;
+    /* The TLS and SASL configuration, or NULL for plain text. The client takes its own reference. */
+    struct client_security *security;
+    /* An optional callback, which runs when a connection has become ready for calls. `has` lists the node's
+     * API versions, and is valid only during the callback. `node` is -1 for a connection to a bootstrap
+     * server. The callback must not call the client. */
     void (*ready)(void *arg, int32_t node, const struct ApiVersionsResponse *has);
     void *ready_arg;
-    /* A connection that was ready has ended, and so have its calls. May be NULL. */
+    /* An optional callback, which runs when a connection that was ready has closed, and all calls on that
+     * connection have ended. */
     void (*ended)(void *arg, int32_t node);
     void *ended_arg;
-    struct local_server local; /* in a broker: calls to its own node id take no socket */
-    /* In a node, for "Names" above; both are lent. Otherwise NULL. */
+    /* Set this if the client is part of a broker. Calls to the broker's own node id then use no socket. */
+    struct local_server local;
+    /* A node sets these two fields, so that the client can verify which node it has reached, and can fall
+     * back on a node's last seen address (see "Names" at the top of this file). Both must outlive the client.
+     * In a tool, both are NULL. */
     const char *cluster_id;
     const struct seen_addresses *seen;
 };
@@ -65,7 +93,7 @@ enum client_target { CLIENT_ANY, CLIENT_NODE, CLIENT_ADDRESS, CLIENT_LEADER };
 struct client_route {
     enum client_target target;
     int32_t node;
-    struct slice topic, host; /* lent until the call ends */
+    struct slice topic, host; /* the bytes of both must stay valid until the call ends */
     int32_t partition;
     uint16_t port;
 };
@@ -97,93 +125,119 @@ enum client_stage {
     CALL_FINISHED
 };
 
-/* Memory for the frames of responses, which the caller reuses and limits. */
+/* A buffer for the raw bytes of responses, which the caller supplies in order to reuse the memory and to
+ * limit it. */
 struct response_buffer {
-    struct bytes bytes; /* the client makes it as large as needed */
-    /* A frame of that size begins. False: the connection reads only its first RESPONSE_SMALL_MAX bytes, until response_buffer_resume().
-     * So only larger frames may be refused. The call's timeout goes on. */
+    struct bytes bytes; /* the client enlarges this buffer as needed */
+    /* Runs when a response of `size` bytes begins to arrive, and returns true to accept the response now. If
+     * it returns false, the connection reads only the response's first RESPONSE_SMALL_MAX bytes, and then
+     * pauses until response_buffer_resume(). So it may return false only for a larger response. The call's
+     * timeout keeps running during the pause. */
     bool (*reserve)(struct response_buffer *b, size_t size);
-    struct peer *paused; /* private */
+    struct peer *paused; /* private to the client */
 };
-void response_buffer_resume(struct response_buffer *b); /* runs no callback */
+/* Resumes reading a response for which reserve() has returned false. No callback runs inside this
+ * function. */
+void response_buffer_resume(struct response_buffer *b);
 
 struct client_call {
-    /* filled by client_call_init(); the caller may narrow the versions afterwards */
+    /* client_call_init() fills in the following fields. The caller may narrow the range of versions
+     * afterwards. */
     const struct proto_api *api;
-    int16_t version_min, version_max; /* the highest of these versions that the node supports is used */
-    bool only_to_weir;                /* Kafka doesn't get the request: E_UNSUPPORTED_VERSION */
-    struct slice as_user;             /* the principal of a call to this node itself: that user, */
-    bool as_broker;                   /* or the broker, which may do everything */
+    /* The client uses the highest version in this range that the node supports. */
+    int16_t version_min, version_max;
+    /* If true, the request is sent only to a weir node. If the node runs Apache Kafka, the call fails with
+     * E_UNSUPPORTED_VERSION. */
+    bool only_to_weir;
+    /* For a broker's call to itself: the user with whose permissions the request is handled. */
+    struct slice as_user;
+    /* For a broker's call to itself: true to handle the request as the broker, which may do everything,
+     * instead of as `as_user`. */
+    bool as_broker;
     struct client_route route;
     const void *in;
     struct arena *arena;
-    int64_t timeout_ns; /* 0: the client's */
+    int64_t timeout_ns; /* 0 to use the client's default timeout */
     size_t response_more, records_max;
-    /* Takes the response's frame instead of the arena. May be NULL. A call to this node itself doesn't use it. */
+    /* An optional buffer that receives the response's raw bytes in place of the arena. A broker's call to
+     * itself doesn't use this buffer. */
     struct response_buffer *buffer;
     void (*done)(struct client_call *call);
     void *arg;
-    /* the response */
+    /* The following fields have the result when `done` runs. */
     enum err err;
-    /* If `err` is that of a connection, this says more; else NULL. It is valid only inside `done`. */
+    /* The details if `err` is a failure of the connection, and NULL otherwise. The pointer is valid only
+     * inside `done`. */
     const struct connect_error *connect_error;
     void *out;
     int16_t version;
-    /* private */
+    /* The remaining fields are private to the client. */
     struct client *client;
-    struct peer *peer;        /* NULL until it has been routed */
-    struct local_call *local; /* while it is CALL_LOCAL */
-    struct list link;         /* in a list of the client or of its connection */
-    struct list all;          /* in client.all */
+    struct peer *peer;        /* the connection to the call's target; NULL until the target is known */
+    struct local_call *local; /* the broker's request to itself, while the stage is CALL_LOCAL */
+    struct list link;         /* the node in one of the lists of the client or of the connection */
+    struct list all;          /* the node in the list client.all */
     int64_t deadline;
     int32_t correlation;
-    int metadata_request; /* number of the Metadata request that will name the target */
+    /* The sequence number of the Metadata request from which the client will learn the call's target. */
+    int metadata_request;
     enum client_stage stage;
-    bool has_metadata; /* that request has its response */
-    bool sending;      /* the socket still uses the request's bytes */
+    bool has_metadata; /* true once the Metadata request that the call waits for has its response */
+    bool sending;      /* true while the socket still uses the request's bytes */
     struct bytes frame;
     struct part part;
     struct out sent;
 };
 
-/* E_INVALID_REQUEST: the bootstrap list is malformed. */
+/* Creates a client. Returns E_INVALID_REQUEST if the list of bootstrap servers is malformed. */
 enum err client_new(const struct client_options *options, struct client **out);
-/* Ends all calls and frees the client. */
+/* Ends all pending calls with E_CANCELED, frees the client, and calls closed(arg) when that has finished. */
 void client_close(struct client *c, void (*closed)(void *arg), void *arg);
 
 void client_call_init(struct client_call *call, int16_t api_key, struct client_route route, const void *in,
                       struct arena *arena);
 void client_send(struct client *c, struct client_call *call);
-/* Like client_send(), but splits a request about many groups, topics or partitions into portions that stay within the node's request
- * limits, and sends them one after the other. `out` gets the results of all portions. The timeout applies to each, and the first error
- * ends the call. A topic's entry is never split: give it at most CLIENT_PORTION partitions, and repeat the topic for the rest. */
+/* Like client_send(), but for a request about many groups, topics or partitions. Splits the request into
+ * several smaller requests that stay within the node's limits, and sends them one after the other. call->out
+ * gets the combined results. The timeout applies to each of the smaller requests, and the first error ends
+ * the call. One topic's entry is never split. So put at most CLIENT_PORTION partitions into an entry, and
+ * repeat the topic for further partitions. */
 void client_send_portions(struct client *c, struct client_call *call);
-/* Decodes a response (without its length) into `out`, in at most `max` bytes of the arena. After an error `out` has its defaults.
- * E_MESSAGE_TOO_LARGE, or the errors of proto_decode(). */
+/* Decodes a response, given without its length prefix, into `out`. Uses at most `max` bytes of the arena, and
+ * returns E_MESSAGE_TOO_LARGE if that isn't enough. The other errors are those of proto_decode(). After an
+ * error, `out` has its default values. */
 enum err client_decode(const struct proto_api *api, int version, struct slice frame, size_t max,
                        struct arena *a, void *out);
-/* Sets the address of a node for later calls. An existing connection is used until it ends. A negative id is
- * ignored: calls to it end with E_BROKER_NOT_AVAILABLE. */
+/* Sets the address at which later calls connect to the node. An existing connection to the node stays in use
+ * until it closes. A negative node id is ignored, and calls to such an id fail with
+ * E_BROKER_NOT_AVAILABLE. */
 void client_set_address(struct client *c, int32_t node, struct slice host, uint16_t port);
-/* Closes the connection to a node; its calls end with E_CANCELED. */
+/* Closes the connection to the node. The pending calls on that connection end with E_CANCELED. */
 void client_disconnect(struct client *c, int32_t node);
-/* In `done`, after a response: closes the connection on which it came. */
+/* Closes the connection on which the call's response has arrived. Call this only inside the call's `done`,
+ * and only if there was a response. */
 void client_call_disconnect(const struct client_call *call);
 void client_disconnect_all(struct client *c);
-/* True if a call to that node needs no address: a connection is open or being opened, or it is this node. */
+/* Returns true if the client can call the node without being given its address: a connection to the node is
+ * open or being opened, or the node is this broker itself. */
 bool client_has_connection(struct client *c, int32_t node);
-/* True while a host name is being looked up. That can't be interrupted, so client_close() waits for it. */
+/* Returns true while a DNS lookup is running. A lookup can't be interrupted, so client_close() would have to
+ * wait for it. */
 bool client_is_resolving(struct client *c);
-/* The bytes of all responses from that node, without those of the connection setup. Shows whether a long response makes progress. */
+/* Returns the bytes of all responses that have arrived from the node, not counting the connection setup. This
+ * shows whether a long response makes progress. */
 uint64_t client_bytes_received(struct client *c, int32_t node);
-/* Parses host:port or [v6]:port. `host` points into the text. */
+/* Parses host:port, or [address]:port for IPv6. *host points into `text`. */
 bool client_parse_address(struct slice text, struct slice *host, uint16_t *port);
-/* Returns the API versions that the node supports. Call it only in `done`, after a response on a connection; the result is lent for that
- * callback. */
+/* Returns the API versions that the responding node supports. Call this only inside the call's `done`, and
+ * only if a response has arrived over a connection. The result is valid only during that callback. */
 const struct ApiVersionsResponse *client_call_versions(const struct client_call *call);
-/* Forgets the leaders, after NOT_LEADER_OR_FOLLOWER and the like. The next calls request Metadata again. */
+/* Discards the cached partition leaders, so that the next calls request Metadata again. Call this after
+ * errors such as NOT_LEADER_OR_FOLLOWER. */
 void client_forget_leaders(struct client *c);
 
-const char *client_bootstrap(const struct client *c); /* for messages */
-/* After E_TLS or an error of SASL: the reason why the last connection failed, for an error message. */
+/* Returns the list of bootstrap servers, for use in messages. */
+const char *client_bootstrap(const struct client *c);
+/* Returns the reason why the last connection failed, for an error message. Call this after a call has failed
+ * with E_TLS or an error of SASL. */
 const char *client_error_text(const struct client *c);

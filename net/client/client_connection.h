@@ -1,5 +1,9 @@
-/* The client's connections: one for each bootstrap server and one to each node with calls. Only the files
- * client*.c include this header. */
+/* The private structs of the Kafka client. Only the files client*.c include this header.
+ *
+ * A "peer" is the client's connection to one server. There is one peer for each bootstrap server, and one for
+ * each node to which calls are sent. An "attempt" is one try to connect a peer, which goes through all
+ * addresses of the host. In a "race", the client connects to several bootstrap servers, and uses the first
+ * that is ready (client_bootstrap.c). */
 #pragma once
 #include "base/check.h"
 #include "base/containers/map.h"
@@ -13,7 +17,7 @@ enum {
     PEER_ADDRS_MAX = 8,
     RESPONSE_PER_REQUEST_BYTE = 16,
     CLIENT_RETRY_NS =
-        100 * 1000 * 1000, /* the delay between Metadata requests while a leader isn't elected yet */
+        100 * 1000 * 1000, /* The delay between Metadata requests while a partition has no leader yet. */
 };
 
 enum peer_state { PEER_IDLE, PEER_LOOKUP, PEER_DIALING, PEER_VERSIONS, PEER_LOGIN, PEER_READY, PEER_CLOSING };
@@ -21,67 +25,93 @@ enum peer_state { PEER_IDLE, PEER_LOOKUP, PEER_DIALING, PEER_VERSIONS, PEER_LOGI
 struct peer {
     struct client *client;
     struct list link;
-    int32_t node; /* -1: bootstrap, or called by its address */
+    /* The node's id. -1 for a bootstrap server, and for a server that is called by its address. */
+    int32_t node;
     char *host;
     uint16_t port;
     bool is_bootstrap;
-    bool racing;   /* it connects for the calls that wait for any bootstrap server */
-    bool resolved; /* this attempt has looked up the host */
+    /* True while this bootstrap server competes with the others to be the first with a ready connection. */
+    bool racing;
+    bool resolved; /* true if the current attempt to connect has looked up the host name */
     enum peer_state state;
     struct stream stream;
     struct lookup lookup;
     struct addr addrs[PEER_ADDRS_MAX];
-    int n_addrs, addr;         /* how many there are, and how many this attempt has tried */
-    int first_addr;            /* where an attempt begins */
-    struct timer setup;        /* for the connection setup */
-    struct timer skip_address; /* limits the wait for an address if another one remains */
-    bool has_skipped;          /* that timer has fired in this attempt */
-    bool second_round;         /* no address has worked, so each is tried again without that timer */
-    struct {                   /* the address at which the node was last seen: "Names" in client.h */
+    /* How many addresses `addrs` has, and how many of them the current attempt to connect has tried. */
+    int n_addrs, addr;
+    int first_addr;            /* the index in `addrs` that an attempt to connect tries first */
+    struct timer setup;        /* the timeout of the connection setup */
+    struct timer skip_address; /* Gives up waiting for one address, if another address remains to be tried. */
+    /* True if the timer skip_address has given up on an address in the current attempt to connect. */
+    bool has_skipped;
+    /* True if no address has worked, so that each address is now tried again without the timer
+     * skip_address. */
+    bool second_round;
+    /* The address from which the node was last seen, which is tried if the host name fails. See "Names" in
+     * client.h. */
+    struct {
         struct addr addr;
-        bool dialled; /* it comes last in a round */
-        int rounds;   /* of this attempt, in which an address of the name was skipped */
+        /* True once the last seen address has been tried in this round. It is tried after all addresses of
+         * the host name. */
+        bool dialled;
+        /* How many rounds through the addresses the current attempt to connect has repeated, because an
+         * address of the host name was skipped as too slow. */
+        int rounds;
     } seen;
-    bool logged_other_node;     /* since it was last ready */
-    int silent;                 /* addresses in a row that didn't respond in time */
-    enum err why;               /* why this side closes the connection */
-    struct connect_error error; /* the last one; calls point to it */
-    bool has_error;             /* `error` is of this attempt */
-    struct list waiting;        /* calls, until the connection is ready */
-    struct list pending;        /* calls that were sent, in order */
+    /* True if the client has logged that a different node answers at this address. Reset when the connection
+     * becomes ready. */
+    bool logged_other_node;
+    int silent;   /* how many addresses in a row haven't responded in time */
+    enum err why; /* the error for which the client closes the connection */
+    /* The latest failure of the connection. The connect_error of a failed call points here. */
+    struct connect_error error;
+    bool has_error;      /* true if `error` comes from the current attempt to connect */
+    struct list waiting; /* calls that wait until the connection is ready */
+    struct list pending; /* calls that were sent and await their responses, in the order of sending */
     int32_t next_correlation;
-    struct client_call versions_call; /* ApiVersions */
+    struct client_call versions_call; /* the ApiVersions request of the connection setup */
     struct ApiVersionsRequest versions_request;
-    const struct ApiVersionsResponse *versions; /* what the node supports */
-    struct arena arena;                         /* for the above; reset by each connection attempt */
+    const struct ApiVersionsResponse *versions; /* the API versions that the node supports */
+    /* Holds the ApiVersions response. It is reset for each attempt to connect. */
+    struct arena arena;
     bool was_ready;
-    struct sasl_client login; /* client_login.c */
+    struct sasl_client login; /* the state of the SASL login (client_login.c) */
     struct client_call login_call;
     struct arena login_arena;
     struct {
-        struct pool_job job; /* uses `login` and `login_arena` */
+        /* Runs one step of the login in the thread pool. The step uses `login` and `login_arena`. */
+        struct pool_job job;
         bool running;
-        struct slice in, out; /* the server's token, and the next one for it */
+        struct slice in, out; /* the server's latest SASL token, and the next token to send to the server */
         bool done;
         enum err err;
     } login_step;
-    bool login_closed;   /* the connection has closed while a step of the login still runs */
-    int64_t login_again; /* when to log in again, before the session ends; 0: never */
+    /* True if the connection has closed while a step of the login is still running in the pool. */
+    bool login_closed;
+    /* When to re-authenticate, before the SASL session expires. 0 if the session doesn't expire. */
+    int64_t login_again;
     uint8_t head[4];
     uint8_t got;
-    struct slice frame; /* shorter than `head` says while its response_buffer is paused */
+    /* The buffer for the response that is being read. While the call's response_buffer has paused reading, it
+     * is shorter than the length in `head`. */
+    struct slice frame;
     size_t read;
     size_t skip;       /* the remaining bytes of a response that is being discarded */
-    uint64_t received; /* client_bytes_received() */
+    uint64_t received; /* the bytes of all responses, for client_bytes_received() */
 };
 
-struct bootstrap { /* client_bootstrap.c */
+/* The state of the search for a bootstrap server. The servers "race": the client connects to several, and
+ * uses the first that is ready (client_bootstrap.c). */
+struct bootstrap {
     VECTOR(struct peer *) servers;
-    struct list waiting; /* calls, during a race */
-    int started;         /* servers that have begun this race; 0: there is none */
+    struct list waiting; /* calls that wait until one of the bootstrap servers is ready */
+    /* How many servers the current search has begun to connect to. 0 if no search is running. */
+    int started;
     bool in_grace;
-    struct timer timer;  /* ends the head start, or the grace */
-    struct peer *winner; /* of the last race; may be NULL */
+    /* Ends the time in which only the first server is tried. After one server has failed for a lasting
+     * reason, ends the wait for the other servers (CONNECT_GRACE_MS). */
+    struct timer timer;
+    struct peer *winner; /* The bootstrap server that was ready first in the last search, or NULL. */
 };
 
 struct client {
@@ -92,56 +122,72 @@ struct client {
     char *software_version;
     struct bootstrap bootstrap;
     struct list peers;
-    struct map by_node;      /* node id -> peer */
-    struct list all;         /* all calls */
-    struct list fresh;       /* not yet routed */
-    struct list unrouted;    /* wait for metadata */
-    struct list local_calls; /* to this node itself */
+    struct map by_node;      /* maps a node id to its struct peer */
+    struct list all;         /* all calls that haven't ended */
+    struct list fresh;       /* new calls, whose target node hasn't been determined yet */
+    struct list unrouted;    /* calls that wait for a Metadata response to find their target node */
+    struct list local_calls; /* calls of a broker to itself */
     struct msg work;
     bool work_posted;
-    struct timer timer; /* for deadlines and retry_at */
-    int64_t timer_due;  /* INT64_MAX: not set */
-    int64_t retry_at;   /* when to request metadata again; INT64_MAX: never */
+    struct timer timer; /* fires at the earliest deadline of a call, or at retry_at */
+    int64_t timer_due;  /* when `timer` fires, or INT64_MAX if it isn't set */
+    int64_t retry_at;   /* when to request Metadata again, or INT64_MAX if no retry is planned */
     struct client_call metadata_call;
     bool metadata_busy;
-    bool metadata_wanted;  /* request metadata at the end of this turn, once for all calls */
-    int metadata_requests; /* how many were sent */
+    /* True if a Metadata request is to be sent at the end of this turn of the loop. That one request serves
+     * all waiting calls. */
+    bool metadata_wanted;
+    int metadata_requests; /* how many Metadata requests were sent so far */
     struct arena metadata_arena;
-    struct map topics; /* name -> topic_leaders */
+    struct map topics; /* maps a topic's name to its struct topic_leaders */
     bool closing;
     void (*closed)(void *arg);
     void *closed_arg;
     struct stream_buffers tls_buffers;
-    const char *why; /* client_error_text() */
+    const char *why; /* the text that client_error_text() returns */
     uint8_t scratch[RESPONSE_SMALL_MAX];
 };
 
 struct peer *peer_new(struct client *c, int32_t node, struct slice host, uint16_t port);
-void peer_start(struct peer *p); /* connects; it must be idle */
-/* Sets p->error, unless an earlier address of the host has told more. */
+/* Begins to connect to the server. The peer must be in the state PEER_IDLE. */
+void peer_start(struct peer *p);
+/* Stores a connection failure in p->error. But if an earlier address of the same host has failed for a
+ * lasting reason that is at least as informative, that earlier error is kept. */
 void peer_record_error(struct peer *p, enum err err, struct slice detail);
-/* Sets a new address; the connection must be idle. */
+/* Changes the server's host and port. The peer must be in the state PEER_IDLE. */
 void peer_set_address(struct peer *p, struct slice host, uint16_t port);
-void peer_add_call(struct peer *p, struct client_call *call); /* sends it now or once it is connected */
-void peer_fail(struct peer *p, enum err why);                 /* ends the connection and its calls */
+/* Sends the call on this connection, either now or as soon as the connection is ready. */
+void peer_add_call(struct peer *p, struct client_call *call);
+/* Closes the connection, and ends its calls, because of the error `why`. */
+void peer_fail(struct peer *p, enum err why);
 void peer_transmit(struct peer *p, struct client_call *call);
-void peer_login(struct peer *p); /* ends in peer_set_ready() or peer_fail() */
-/* Returns false if a login step still runs in the pool. peer_end() is called when that step ends. */
+/* Begins the SASL login. The login ends with a call of peer_set_ready() or peer_fail(). */
+void peer_login(struct peer *p);
+/* Stops the login of a connection that has closed. Returns false if a step of the login is still running in
+ * the thread pool. peer_end() is then called when that step ends. */
 bool peer_login_stop(struct peer *p);
-void peer_end(struct peer *p); /* the connection has closed: tries the next address, or ends its calls */
-void peer_set_ready(struct peer *p); /* the connection can carry calls, after a first or a repeated login */
-void peer_free(struct peer *p);      /* it must be idle */
+/* Handles a connection that has closed: tries the host's next address, or else fails the connection's
+ * calls. */
+void peer_end(struct peer *p);
+/* Marks the connection as ready for calls, after the first login or after a re-authentication. */
+void peer_set_ready(struct peer *p);
+void peer_free(struct peer *p); /* Frees the peer, which must be in the state PEER_IDLE. */
 
-void bootstrap_add_call(struct client *c, struct client_call *call); /* a call to any node */
+/* Sends a call that may go to any node, by way of a bootstrap server. */
+void bootstrap_add_call(struct client *c, struct client_call *call);
 void bootstrap_expire_call(struct client *c, struct client_call *call);
-void bootstrap_on_ready(struct peer *p);  /* of a peer that is racing */
-void bootstrap_on_failed(struct peer *p); /* likewise */
+/* Reports to the search for a bootstrap server that the connection to this candidate is ready. */
+void bootstrap_on_ready(struct peer *p);
+/* Reports to the search for a bootstrap server that the connection to this candidate has failed. */
+void bootstrap_on_failed(struct peer *p);
 
-void local_send(struct client *c, struct client_call *call); /* to this node itself */
-void local_abandon(struct client_call *call);                /* the call ends; a later response is dropped */
+/* Sends a broker's call to the broker itself, without a socket. */
+void local_send(struct client *c, struct client_call *call);
+/* Detaches a broker's call to itself when the call ends early. A response that comes later is dropped. */
+void local_abandon(struct client_call *call);
 
 size_t call_response_max(const struct client_call *call, size_t request_bytes);
 void call_end(struct client_call *call, enum err err);
 void calls_fail(struct list *calls, enum err why, const struct connect_error *error);
-/* A connection has ended; client_close() may be waiting for it. */
+/* Tells the client that one of its connections has closed, because client_close() may be waiting for that. */
 void client_on_peer_idle(struct client *c);

@@ -1,22 +1,29 @@
-/* A request of a broker to itself. The client encodes it as usual, but passes it to one of the broker's loops instead of a socket. */
+/* A request that a broker sends to itself. The Kafka client encodes the request as usual, but passes the
+ * bytes to one of the broker's event loops instead of writing them to a socket. */
 #pragma once
 #include "base/io.h"
 
 struct local_server {
-    int32_t node;      /* the broker's id */
-    struct loop *loop; /* NULL: the client is no part of a broker */
-    msg_fn run;        /* gets local_request.call on that loop, and returns it (base/call.h) */
+    int32_t node; /* the broker's id */
+    /* The event loop that handles the requests. NULL if the client isn't part of a broker. */
+    struct loop *loop;
+    /* Handles a request, on `loop`. Its argument is local_request.call, which it completes with loop_return()
+     * (base/call.h). */
+    msg_fn run;
     void *server;
 };
 
 struct local_request {
     struct msg call;
     void *server;
-    /* Whose rights, quotas and account the request has. Unless exactly one is set, it gets E_CLUSTER_AUTHORIZATION_FAILED. */
+    /* The request has the ACLs, quotas and memory account either of `user`, or of the broker itself if
+     * `as_broker` is set. Exactly one of the two fields must be set, or the request fails with
+     * E_CLUSTER_AUTHORIZATION_FAILED. */
     struct slice user;
     bool as_broker;
-    struct bytes frame, response; /* each with its length */
-    /* E_BROKER_NOT_AVAILABLE: this broker doesn't serve requests yet, or no longer. E_RESET: the handler gave no response. Or an error
-     * of decoding or encoding. */
+    /* The encoded request and the encoded response, each with its length prefix. */
+    struct bytes frame, response;
+    /* The result. E_BROKER_NOT_AVAILABLE if this broker doesn't serve requests yet, or no longer does.
+     * E_RESET if the handler gave no response. Other errors come from decoding or encoding. */
     enum err err;
 };

@@ -1,12 +1,18 @@
-/* What server.c shares with the two protocols, http1.c and http2.c. An exchange is a request together with its response. server.c decides
- * what becomes of an exchange, and has the limits. A protocol only turns bytes into exchanges, and responses into bytes.
+/* The private interface between the HTTP server (server.c) and its two protocols (http1.c and http2.c). An
+ * "exchange" is one request together with its response. server.c decides what happens to an exchange, and
+ * enforces the limits. A protocol only turns bytes into exchanges, and responses into bytes. The "owner" is
+ * the code that uses the server, with its admit() and its routes.
  *
- *   READING_HEAD ──► ADMITTING ──► READING_BODY ──► SERVING ──► RESPONDING ──► ENDING
- *     └──────────────────┴── a refusal ──┴────────────────────────────┘
+ * An exchange goes through these states:
  *
- * Always: 1. In ADMITTING and SERVING the server's owner has the request. So the exchange has no deadline, and isn't freed.
- *         2. A connection is freed after its last exchange.
- *         3. ENDING drops what the client may still send. Closing at once could make the client lose the response. */
+ *     READING_HEAD ──► ADMITTING ──► READING_BODY ──► SERVING ──► RESPONDING ──► ENDING
+ *       └──────────────────┴── a refusal ──┴────────────────────────────┘
+ *
+ * 1. In ADMITTING and SERVING, the owner is working on the request. So in these states the exchange has no
+ *    deadline, and isn't freed.
+ * 2. A connection is freed only after its last exchange.
+ * 3. In ENDING, the server reads and discards whatever the client still sends. Closing the connection at once
+ *    could make the client lose the response. */
 #pragma once
 #include "base/containers/map.h"
 #include "net/http/server.h"
@@ -14,7 +20,8 @@
 
 enum { HTTP_READ_BYTES = 8192 };
 
-/* From ABORTED on, nothing is read or written. CLOSED follows in a callback of its own. */
+/* Whether the client can still be reached. In CLIENT_ABORTED and CLIENT_CLOSED, nothing is read or written
+ * any more. CLIENT_CLOSED follows CLIENT_ABORTED in a later callback. */
 enum client_state { CLIENT_OPEN, CLIENT_ABORTED, CLIENT_CLOSED };
 
 struct exchange {
@@ -24,36 +31,40 @@ struct exchange {
     struct timer deadline;
     enum exchange_state { READING_HEAD, ADMITTING, READING_BODY, SERVING, RESPONDING, ENDING } state;
     enum client_state client;
-    int32_t stream_id; /* of HTTP/2 */
+    int32_t stream_id; /* the id of the HTTP/2 stream */
     void (*on_gone)(struct http_request *r), (*on_more)(struct http_request *r);
 
-    /* The request's body. The protocol sets the first three. */
-    uint64_t body_min; /* what the head has announced */
+    /* The request's body. The protocol's code sets body_min, received and is_complete. */
+    uint64_t body_min; /* the body's length as the request's headers announce it */
     struct bytes received;
     bool is_complete;
     size_t pieces_received;
 
     /* The response. */
-    struct http_body *body; /* NULL: no piece follows */
+
+    /* Produces the further pieces of the response's body. NULL if no piece follows. */
+    struct http_body *body;
     bool is_live, is_sending;
     struct bytes piece;
-    size_t piece_at; /* how much of it the protocol has taken */
+    size_t piece_at; /* how many bytes of `piece` the protocol has taken for sending */
 };
 
 struct http_conn {
     struct stream stream;
     struct http *http;
     struct list link;
-    struct timer deadline; /* while it has no exchange */
+    struct timer deadline; /* the idle timeout, which runs while the connection has no request */
     enum client_state client;
     struct addr peer;
-    struct client_address *address; /* while it is open */
-    struct list exchanges;          /* the oldest first */
+    /* The server's entry for the client's IP address. Valid while the connection is open. */
+    struct client_address *address;
+    struct list exchanges; /* the connection's requests in progress, oldest first */
     int n_exchanges;
 
-    const struct http_protocol *protocol; /* NULL: too few bytes have arrived to tell */
-    void *session;                        /* the protocol's */
-    struct slice unread;                  /* of `in` */
+    /* HTTP/1.1 or HTTP/2. NULL while too few bytes have arrived to tell. */
+    const struct http_protocol *protocol;
+    void *session;       /* the protocol's own state for this connection */
+    struct slice unread; /* the bytes of `in` that the protocol hasn't parsed yet */
     uint8_t in[HTTP_READ_BYTES];
     struct bytes output;
     struct part parts[3];
@@ -69,7 +80,8 @@ struct http {
     struct stream_tls tls;
     struct stream_buffers tls_buffers;
     struct pool_queue handshakes;
-    struct list conns; /* in the order in which they began to wait for their current request */
+    /* All connections, in the order in which they began to wait for their current request. */
+    struct list conns;
     int n_places;
     struct map addresses;
     struct msg *stopped;
@@ -78,37 +90,50 @@ struct http {
 struct http_protocol {
     int idle_ms;
     void (*open)(struct http_conn *c);
-    /* Takes over the complete request of a connection of HTTP/1.1. False: `settings` is malformed, and nothing has changed. */
+    /* Switches an HTTP/1.1 connection to this protocol, and takes over the connection's complete request `x`.
+     * `settings` is the request's HTTP2-Settings header. Returns false, and changes nothing, if `settings` is
+     * malformed. */
     bool (*upgrade)(struct exchange *x, struct slice settings);
     void (*close)(struct http_conn *c);
     bool (*wants_input)(const struct http_conn *c);
-    void (*read)(struct http_conn *c); /* c->unread */
+    void (*read)(struct http_conn *c); /* parses the received bytes in c->unread */
 
-    void (*begin_body)(struct exchange *x); /* the request is admitted; ends with exchange_on_body() */
+    /* Begins to read the body of a request that was admitted. It ends by calling exchange_on_body(). */
+    void (*begin_body)(struct exchange *x);
     void (*body_taken)(struct exchange *x, size_t len);
-    /* `headers` has lines, each with its \r\n. send() follows. */
+    /* Writes the response's status and headers. `headers` has whole lines, each with its \r\n. The server
+     * calls send() next. */
     void (*write_head)(struct exchange *x, int status, struct slice headers);
-    /* Sends x->piece, which is the last one if x->body is NULL. Later it calls exchange_on_sent(). False: there is nothing to send. */
+    /* Sends x->piece, which is the response's last piece if x->body is NULL. Calls exchange_on_sent() later,
+     * when the piece is sent. Returns false if there is nothing to send. */
     bool (*send)(struct exchange *x);
-    void (*finish)(struct exchange *x); /* it is ENDING; may free it */
-    void (*abort)(struct exchange *x);  /* calls http_conn_abort() or exchange_detach() */
+    /* Finishes an exchange that has reached the state ENDING. This may free the exchange. */
+    void (*finish)(struct exchange *x);
+    /* Aborts the exchange, by calling http_conn_abort() or exchange_detach(). */
+    void (*abort)(struct exchange *x);
 };
 extern const struct http_protocol http1_protocol;
 
-/* ---- For the protocols. Each exchange_on_*() may free the exchange ---- */
+/* ---- Functions that the protocols call. Each exchange_on_*() may free the exchange ---- */
 
 void http_conn_abort(struct http_conn *c);
-/* Starts the time limit for the next request, if there is none now. */
+/* Starts the time limit for the connection's next request, if the connection has no request at present. */
 void http_conn_set_idle(struct http_conn *c);
-/* The result may be aborted already, for lack of a place. */
+/* Creates the exchange for a new request on the connection. If the server has reached its limit on
+ * connections and requests, the returned exchange may already be aborted. */
 struct exchange *exchange_new(struct http_conn *c, int32_t stream_id);
 void exchange_on_head(struct exchange *x);
 void exchange_on_malformed(struct exchange *x);
 void exchange_on_long_head(struct exchange *x);
-bool exchange_wants_body(const struct exchange *x); /* it is admitted, and has a use for more of its body */
+/* Returns true if the request is admitted, and more of its body is needed. */
+bool exchange_wants_body(const struct exchange *x);
 bool exchange_is_streamed(const struct exchange *x);
-bool exchange_has_backlog(const struct exchange *x); /* read no more until its route has taken the body */
-void exchange_on_body(struct exchange *x);           /* `received` or `is_complete` may have changed */
+/* Returns true if so much of a streamed body is buffered that the protocol must stop reading until the route
+ * has taken the body. */
+bool exchange_has_backlog(const struct exchange *x);
+/* Tells the server that x->received or x->is_complete may have changed. */
+void exchange_on_body(struct exchange *x);
 void exchange_on_sent(struct exchange *x);
-void exchange_detach(struct exchange *x); /* it has lost its client, although the connection goes on */
+/* Tells the server that the client has abandoned this exchange, although the connection stays open. */
+void exchange_detach(struct exchange *x);
 void exchange_free(struct exchange *x);

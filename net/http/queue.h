@@ -1,12 +1,19 @@
-/* Limits how many requests go on at a time. The others wait in admit(), where they have no body yet.
+/* Limits how many HTTP requests are processed at a time, and shares that capacity fairly among users. A
+ * "turn" is the permission for one request to proceed. A request without a turn waits in the server's admit()
+ * step, before its body is read.
  *
- * Loop:   the server's. Another loop may initialize a queue.
- * Memory: a turn lies in its request's arena.
- * Order:  the requests of one user begin in their order. A free turn goes to the user who has the fewest.
- * Always: 1. a user gets a turn only while more than three times its own are free. So it has at most a quarter, and leaves room for others
- *         2. one waiting request too many displaces the newest of the user who has the most
- *         3. a request that is displaced, or has waited for HTTP_QUEUE_MS, gets a 503
- *         4. while a user who has no turn waits, a turn that has waited HTTP_SLOW_MS in all for its client loses its connection */
+ * Loop:   the server's loop. Another loop may initialize a queue.
+ * Memory: a struct http_turn is allocated from its request's arena.
+ * Order:  the requests of one user begin in the order of their arrival. A free turn goes to the user who
+ *         holds the fewest turns.
+ *
+ * 1. A user gets a turn only while the free turns are more than three times the turns that this user holds.
+ *    So one user holds at most about a quarter of the turns, and leaves room for others.
+ * 2. If too many requests wait, the queue drops the newest request of the user who has the most waiting
+ *    requests.
+ * 3. A request that is dropped, or has waited for HTTP_QUEUE_MS, gets the status 503.
+ * 4. A slow client can't keep its turn while a user without any turn waits. If the slow client's request has
+ *    waited for that client for HTTP_SLOW_MS in all, its connection is closed. */
 #pragma once
 #include "base/containers/map.h"
 #include "net/http/server.h"
@@ -16,30 +23,40 @@ enum { HTTP_QUEUE_MS = 20000, HTTP_SLOW_MS = 2000 };
 struct http_queue {
     struct loop *loop;
     int free_turns, free_places;
-    struct map users; /* that have a turn or wait; the least recently served first */
+    struct map users; /* The users who have a running or a waiting request, least recently served first. */
     bool has_stopped;
-    /* a user is an address, perhaps a proxy's. Then rule 4 applies while any request waits. Set it after init */
+    /* Set this after http_queue_init() if "users" are IP addresses, so that one user may be a proxy with many
+     * clients. A slow client then loses its connection whenever any request waits (rule 4), even a request of
+     * the same user. */
     bool mixes_clients;
 };
 
 struct http_turn {
     struct http_request *request;
-    void (*begin)(struct http_turn *turn);  /* http_turn_end() must follow */
-    void (*refuse)(struct http_turn *turn); /* takes the place of the 503; NULL: none */
+    /* Runs when the request may proceed. The caller must call http_turn_end() afterwards. */
+    void (*begin)(struct http_turn *turn);
+    /* An optional callback that responds to a refused request, in place of the default 503. */
+    void (*refuse)(struct http_turn *turn);
     /* ---- queue.c's own ---- */
     struct http_queue *queue;
-    struct queue_user *user; /* NULL: it is refused */
-    struct list link;        /* while it waits */
+    struct queue_user *user; /* the request's user, or NULL if the request is refused */
+    struct list link;        /* the node in the list of waiting requests */
     struct timer timer;
-    int slow_ms; /* how long it has waited for its client, by samples */
+    int slow_ms; /* How long the request has waited for its client in all, measured by sampling. */
 };
 
 void http_queue_init(struct http_queue *q, struct io *io, struct loop *loop, int turns, int waiting_max);
-void http_queue_stop(struct http_queue *q); /* refuses the requests that wait, and later ones */
-void http_queue_drop(struct http_queue *q); /* after the last request */
+/* Refuses all waiting requests, and all requests that are added later. */
+void http_queue_stop(struct http_queue *q);
+void http_queue_drop(struct http_queue *q); /* Frees the queue. Call this after the last request has ended. */
 
-/* Either refuses the request or calls `begin`, perhaps inside this call. */
+/* Queues a request of `user`. The queue later either refuses the request or calls turn->begin(). Both may
+ * also happen inside this call. */
 void http_queue_add(struct http_queue *q, struct slice user, struct http_turn *turn);
-bool http_queue_has_user(const struct http_queue *q, struct slice user); /* it has a turn, or waits */
-void http_turn_cancel(struct http_turn *turn); /* before `begin` or `refuse`; neither follows */
-void http_turn_end(struct http_turn *turn);    /* calls nothing back */
+/* Returns true if the user has a running or a waiting request. */
+bool http_queue_has_user(const struct http_queue *q, struct slice user);
+/* Removes a waiting request from the queue. Call this only before `begin` or `refuse` has run. Neither of
+ * them runs afterwards. */
+void http_turn_cancel(struct http_turn *turn);
+/* Gives the request's turn back to the queue. No callback runs inside this function. */
+void http_turn_end(struct http_turn *turn);

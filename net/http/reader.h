@@ -1,28 +1,36 @@
-/* Reads one request of HTTP/1.1 from bytes that arrive in any pieces. The parser is llhttp, or http-parser on a system without it. Pure.
+/* Parses one HTTP/1.1 request from bytes that arrive in pieces of any size. It does no I/O. The parser is the
+ * library llhttp, or http-parser on a system without llhttp. The "head" of a request is the request line and
+ * the headers.
  *
- * Order:  it stops after the head, so that the caller can refuse the request before its body takes memory.
- * Memory: it grows with the bytes that have arrived, never with an announced length. The head lies in the request's arena.
- * Always: both parsers refuse the same malformed lines and chunks. */
+ * Order:  parsing stops after the head, so that the caller can refuse the request before the body takes
+ *         memory.
+ * Memory: the memory grows with the bytes that have arrived, and never with a length that the request
+ *         announces. The head is stored in the request's arena.
+ * Always: both libraries refuse the same malformed lines and chunks. */
 #pragma once
 #include "net/http/request.h"
 
 enum http_read_result {
     READ_NEEDS_MORE,
-    READ_HEAD,     /* the request has all but its body. Read on, even if no byte is left */
-    READ_COMPLETE, /* this result and those below are the last one */
+    /* The request line and the headers are parsed. Call http_read() again, even if no input is left. */
+    READ_HEAD,
+    READ_COMPLETE, /* The whole request is parsed. This result and the following ones are final. */
     READ_MALFORMED,
-    READ_TOO_LONG, /* the head */
+    READ_TOO_LONG, /* the request line and the headers exceed head_max */
 };
 
-/* What the head says about the connection. */
+/* What a request's first line and headers say about the connection and about the body's length. */
 struct http_framing {
     bool is_http_1_1, keep_alive;
-    uint64_t body_min; /* the announced length; 1 for a body in chunks */
+    uint64_t body_min; /* the body's announced length, or 1 if the body is chunked */
 };
 
 struct http_reader;
-struct http_reader *http_reader_new(struct http_request *to, struct bytes *body); /* appends to `body` */
-void http_reader_drop(struct http_reader *r);                                     /* NULL is fine */
-/* Takes bytes off the front of `in`. */
+/* Creates a parser that fills in the request `to`, and appends the request's body to `body`. */
+struct http_reader *http_reader_new(struct http_request *to, struct bytes *body);
+void http_reader_drop(struct http_reader *r); /* `r` may be NULL */
+/* Parses bytes from the front of *in, and advances *in past them. The request line and the headers may have
+ * at most `head_max` bytes. */
 enum http_read_result http_read(struct http_reader *r, struct slice *in, size_t head_max);
-struct http_framing http_reader_framing(const struct http_reader *r); /* all zero before READ_HEAD */
+/* Returns a zeroed struct until http_read() has returned READ_HEAD. */
+struct http_framing http_reader_framing(const struct http_reader *r);

@@ -1,20 +1,29 @@
-/* A server of HTTP/1.1 and HTTP/2, with a table of routes. Routes can't tell the two apart. README.md has the recipe for a new route.
+/* A server for HTTP/1.1 and HTTP/2, with a table of routes. A route's code is the same for both versions.
+ * README.md has the recipe for a new route.
+ *
+ * The "head" of a request is the request line and the headers. When the head has arrived, the callback
+ * admit() decides whether to accept the request. Only then does the server read the body:
  *
  *   the head arrives ──► admit() ──http_admit()──► the body arrives ──► the route's serve() ──► http_respond()
  *                           └── a refusal ──────────────────────────────────────────────────────────┘
  *
- * Loop:   one NET loop. Another loop may set the server up before http_listen(), and drop it.
- * Order:  a connection has one request at a time, or with HTTP/2 up to HTTP2_STREAMS_MAX. admit() and serve() may go on later, and the
- *         request stays valid until they do, even if the client has gone. If the body never arrives, serve() isn't called: so admit()
- *         keeps its results in the request's arena.
- * Memory: `conns_max` places, each with a head and a piece of a response. A connection takes one place, and one more for each request
- *         beside its first. Only an admitted request has more of a body than the few kilobytes that came with its head.
- * Always: 1. One place too many is taken from the address that has the most: from the connection that has waited longest for a request,
- *            else from the oldest one that is getting a response, else from the newcomer. A busy request keeps its place: see
- *            http_count_busy().
- *         2. A client has HTTP_REQUEST_MS for a head, HTTP_PIECE_MS for each piece of a body in either direction, and HTTP_IDLE_MS between
- *            two requests. With HTTP/2 it has HTTP2_IDLE_MS between them, because some of those clients never connect again.
- *         3. While more than half of the places are in use, each response of HTTP/1.1 ends its connection. */
+ * Loop:   one NET loop. Another loop may set the server up before http_listen(), and may drop the server.
+ * Order:  a connection has one request at a time, or with HTTP/2 up to HTTP2_STREAMS_MAX. admit() and serve()
+ *         may finish their work in a later callback. The request stays valid until then, even if the client
+ *         has disconnected. If the body never arrives, serve() isn't called. So admit() must keep its results
+ *         in the request's arena, which is freed with the request.
+ * Memory: the server has `conns_max` "places", each with memory for one head and one piece of a response. A
+ *         connection takes one place, and one more place for each concurrent request beyond its first. Until
+ *         a request is admitted, the server holds only the few kilobytes of its body that came with the head.
+ *
+ * 1. If the server needs one more place than it has, the IP address that holds the most places loses one. The
+ *    victim is that address's connection that has waited longest for a request, or else its oldest connection
+ *    that is getting a response, or else the newcomer. A request that is being handled keeps its place: see
+ *    http_count_busy().
+ * 2. A client has HTTP_REQUEST_MS to send a head, HTTP_PIECE_MS for each piece of a body in either direction,
+ *    and HTTP_IDLE_MS between two requests. With HTTP/2 the client has HTTP2_IDLE_MS between two requests,
+ *    because some HTTP/2 clients never reconnect.
+ * 3. While more than half of the places are in use, each HTTP/1.1 connection is closed after its response. */
 #pragma once
 #include "net/http/request.h"
 
@@ -23,80 +32,111 @@
 enum { HTTP_PIECE = 64 * 1024, HTTP_REQUEST_MS = 5000, HTTP_PIECE_MS = 20000, HTTP_IDLE_MS = 75000 };
 enum { HTTP2_STREAMS_MAX = 100, HTTP2_IDLE_MS = 24 * 3600 * 1000 };
 
-/* The `body_max` of a route whose body may be endless. Its serve() runs at once, and calls http_take_body(). Such a body has no time
- * limit, so it is for trusted clients. */
+/* Use this as the `body_max` of a route whose request body may be endless. The route's serve() then runs
+ * before the body has arrived, and reads the body with http_take_body(). Such a body has no time limit, so
+ * allow it only for trusted clients. */
 #define HTTP_STREAMED SIZE_MAX
-enum { HTTP_UNTAKEN_MAX = 4 << 20 }; /* the client must wait while about so many bytes aren't taken */
+/* The server stops reading a streamed request body while about this many bytes wait for http_take_body(). */
+enum { HTTP_UNTAKEN_MAX = 4 << 20 };
 
 struct http_route {
     const char *method;
-    /* A part such as {subject} matches any one part, and a star at its end any rest. A request may add a slash at the end. */
+    /* The pattern for the URL's path. A segment such as {subject} matches any one segment. A star at the
+     * pattern's end matches any rest of the path. A request's path may have an extra slash at the end. */
     const char *path;
     void (*serve)(struct http_request *r);
     size_t body_max;
-    const void *data; /* for admit() and serve() */
+    const void *data; /* arbitrary data about the route, for admit() and serve() to read */
 };
 
-/* Only a program that names it needs nghttp2. */
+/* The implementation of HTTP/2, for http_options.http2. Only a program that refers to this symbol has to link
+ * nghttp2. */
 extern const struct http_protocol http2_protocol;
 
 struct pool;
-struct http_options {                /* what it points to must outlive the server */
-    const struct http_route *routes; /* the first match counts; a row of zeros ends them */
-    /* Gets every request, also one without a route, and calls http_admit() or responds. */
+/* The options of an HTTP server. Whatever they point to must outlive the server. */
+struct http_options {
+    /* The routes, ending with a zeroed element. The first matching route is used. */
+    const struct http_route *routes;
+    /* Runs for every request when its headers have arrived, even if no route matches. It must either accept
+     * the request with http_admit(), or refuse the request by responding. */
     void (*admit)(struct http_request *r);
-    /* Replaces http_respond_text(), also for the server's own refusals. NULL: they are plain text. */
+    /* An optional function that formats the responses of http_respond_text(), and the server's own error
+     * responses. If it is NULL, those responses are plain text. */
     void (*respond_text)(struct http_request *r, int status, const char *text);
     void *arg;
-    const char *headers;   /* lines for every response, each with its \r\n */
-    const char *not_found; /* the text of a 404 */
+    const char *headers;   /* header lines that are added to every response, each with its \r\n */
+    const char *not_found; /* the text of a 404 response */
     int conns_max;
     size_t head_max;
-    bool waits_for_data;               /* as in struct listener */
-    struct pool *pool;                 /* for TLS handshakes; NULL: it never has TLS */
-    const struct http_protocol *http2; /* &http2_protocol; NULL: only HTTP/1.1 */
+    /* True to accept a connection only when its first bytes have arrived. See struct listener in
+     * base/io.h. */
+    bool waits_for_data;
+    /* The thread pool for TLS handshakes. NULL if the server never uses TLS. */
+    struct pool *pool;
+    const struct http_protocol *http2; /* &http2_protocol to enable HTTP/2, or NULL for only HTTP/1.1 */
 };
 
 struct http;
 struct tls_context;
 struct http *http_new(struct io *io, struct loop *loop, const struct http_options *options);
-void http_set_tls(struct http *h, struct tls_context *tls); /* for new connections; lent; NULL: plain text */
-enum err http_listen(struct http *h, struct addr *at);      /* port 0 is filled in */
-/* Counts the requests between admit() and their response, and those with a live body. admit() must keep this below `conns_max`. That also
- * bounds the memory of bodies. */
+/* Sets the TLS context for new connections, or NULL for plain text. The server only borrows the context. */
+void http_set_tls(struct http *h, struct tls_context *tls);
+/* Begins to listen. If at->port is 0, it is replaced by the port that the kernel has assigned. */
+enum err http_listen(struct http *h, struct addr *at);
+/* Returns how many requests are being handled: those between admit() and their response, and those whose
+ * response is an open-ended stream (http_body.is_live). admit() must refuse requests so as to keep this
+ * number below `conns_max`. That also limits the memory for request bodies. */
 int http_count_busy(const struct http *h);
 void http_close_connections(struct http *h);
-/* Closes everything. Returns `call` when every connection has ended and every request has its response. */
+/* Closes the listener and all connections. Completes `call` (base/call.h) when every connection has ended and
+ * every request has its response. */
 void http_stop(struct http *h, struct msg *call);
 void http_drop(struct http *h);
 
-bool http_peer_name(const struct http_request *r, struct bytes *to); /* stream_peer_name(), inside admit() */
-/* For the body, before the response has begun, or for the client to read the response. */
+/* Gets the subject of the client's TLS certificate, like stream_peer_name(). Call this inside admit(). */
+bool http_peer_name(const struct http_request *r, struct bytes *to);
+/* Returns true if the request is waiting for its client: for more of the request's body before the response
+ * has begun, or for the client to read the response. */
 bool http_waits_for_client(const struct http_request *r);
-/* Closes its connection or stream; the request ends in a later callback. */
+/* Closes the request's connection, or with HTTP/2 the request's stream. The request ends in a later
+ * callback. */
 void http_abort(struct http_request *r);
-/* For a serve() that takes long: `on_gone` runs if the client closes its half of the connection, or resets the stream, before the
- * response begins. It must not respond. */
+/* Lets a slow serve() learn that its client has left. `on_gone` runs if the client closes its half of the
+ * connection, or resets the HTTP/2 stream, before the response begins. `on_gone` must not respond to the
+ * request. */
 void http_watch_client(struct http_request *r, void (*on_gone)(struct http_request *r));
-/* For HTTP_STREAMED: appends what has arrived, and returns false once that is all. If more may come, `on_more` runs once when it has, unless
- * the request ends first. */
+/* Reads the body of a request whose route has HTTP_STREAMED. Appends the bytes that have arrived to `to`.
+ * Returns false if the body is now complete, and true if more may come. In that case `on_more` runs once when
+ * more has arrived, unless the request ends first. */
 bool http_take_body(struct http_request *r, struct bytes *to, void (*on_more)(struct http_request *r));
-/* Lets a request go on to its route. The server itself refuses it if there is none, or if its body is too long. */
+/* Accepts a request from admit(), so that the server reads the body and calls the route. The server still
+ * refuses the request if no route matches, or if the body is too long. */
 void http_admit(struct http_request *r);
-/* Copies `text`. type: the media type. The request must not be used afterwards. */
+/* Responds with `text`, which is copied. `type` is the media type. The request must not be used
+ * afterwards. */
 void http_respond(struct http_request *r, int status, const char *type, struct slice text);
 void http_respond_text(struct http_request *r, int status, const char *text);
 
-/* A body that is made while it is sent, so that it never is in memory as a whole. */
+/* A response body that is produced piece by piece while it is sent, so that the whole body is never in
+ * memory. */
 struct http_body {
-    /* Appends the next piece, about HTTP_PIECE bytes. Returns false after the last one. */
+    /* Appends the body's next piece, of about HTTP_PIECE bytes, to `to`. Returns false if no further piece
+     * follows. */
     bool (*more)(struct http_body *body, struct bytes *to);
-    /* Runs once, even if the client disconnects, and may free `body`. It ends the request. */
+    /* Runs exactly once when the response has ended, even if the client has disconnected. It may free `body`.
+     * The request ends with this callback. */
     void (*end)(struct http_body *body);
-    /* A live body may have nothing to append, and then waits for http_resume(). It has no time limit, so it is for trusted clients. With
-     * HTTP/1.1 it ends together with its connection. */
+    /* True for an open-ended response, whose data appears over time. more() may then append nothing, and the
+     * server waits for http_resume() before it calls more() again. Such a response has no time limit, so
+     * allow it only for trusted clients. With HTTP/1.1, the connection closes when the response ends. */
     bool is_live;
-    bool marks_end; /* a live body comes in chunks too, so that its client notices if it is cut off */
+    /* True to use HTTP/1.1's chunked encoding even if `is_live` is set, so that the client can tell a
+     * complete response from one that was cut off. */
+    bool marks_end;
 };
-void http_respond_in_pieces(struct http_request *r, const char *type, struct http_body *body); /* 200 */
-void http_resume(struct http_request *r); /* may call `more` and `end` */
+/* Responds with the status 200, and with a body that is produced piece by piece. */
+void http_respond_in_pieces(struct http_request *r, const char *type, struct http_body *body);
+/* Tells the server that an open-ended response (http_body.is_live) has more data. The body's more() and end()
+ * may run inside this call. */
+void http_resume(struct http_request *r);

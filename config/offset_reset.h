@@ -1,4 +1,5 @@
-/* The value of share.auto.offset.reset. value.c parses it. */
+/* The parsed value of a share group's setting share.auto.offset.reset, which says where the group begins to
+ * read. The parser is in value.c. */
 #pragma once
 #include "base/mem.h"
 

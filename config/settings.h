@@ -1,20 +1,25 @@
-/* The one way to read a setting of a topic, a group or a subscription to client metrics:
+/* The only way to read a setting of a topic, of a group, or of a subscription to client metrics:
  *
  *     setting_int(settings_of(config, image, topic), T_min_insync_replicas)
  *
- * The result is the topic's own value if that is valid. Otherwise it is the value of the broker's setting that config.def names as
- * the SYNONYM, and otherwise the default.
+ * The result is the topic's own value if the topic has a valid value. Otherwise it is the value of the
+ * broker's setting that config.def names as the SYNONYM, and otherwise the default.
+ *
+ * Each read searches the image (the cluster's metadata) once. So code that runs for each record or batch
+ * should cache the value until the next image.
  *
  * Loop:   any.
- * Memory: a struct settings borrows all that it points to.
- * Cost:   each read searches the image once. Code that runs for each record or batch keeps the value until the next image. */
+ * Memory: a struct settings doesn't own anything that it points to. */
 #pragma once
 #include "config/config.h"
 
 struct settings {
-    const struct config *config; /* has the defaults */
-    const struct image *image;   /* has the own values; NULL: `entries` has them */
-    struct slice resource; /* the name of the topic, group or subscription; the id of a setting says which */
+    const struct config *config; /* the broker's settings, which supply the defaults */
+    /* The metadata that has the resource's own values. If it is NULL, `entries` has those values. */
+    const struct image *image;
+    /* The name of the topic, group or metrics subscription. Which of the three is meant follows from the id
+     * of the setting that is read. */
+    struct slice resource;
     const struct config_entry *entries;
     int n_entries;
 };
@@ -25,22 +30,28 @@ static inline struct settings settings_of(const struct config *config, const str
     return (struct settings){.config = config, .image = image, .resource = resource};
 }
 
-/* For values that no image has, such as those of a change that is being checked. */
+/* Returns settings whose own values are `entries`. This is for values that aren't in the metadata, such as
+ * those of a change that is being validated. */
 static inline struct settings settings_of_entries(const struct config *config,
                                                   const struct config_entry *entries, int n)
 {
     return (struct settings){.config = config, .entries = entries, .n_entries = n};
 }
 
-/* As for a broker's settings, it is a bug to use another type than the row's, or to read a number that is null. */
+/* These functions return a setting's value. As for a broker's settings, it is a bug to call the function for
+ * a type other than the setting's type, or to read a number that is null. */
 int64_t setting_int(struct settings s, enum config_id id);
 bool setting_bool(struct settings s, enum config_id id);
 double setting_double(struct settings s, enum config_id id);
-/* The image or the config lends the text, which may be null. */
+/* Returns a string setting's value, which may be a null slice. The bytes belong to the image or to the
+ * config. */
 struct slice setting_str(struct settings s, enum config_id id);
-struct config_list setting_list(struct settings s, enum config_id id, struct arena *a); /* may be from `a` */
+/* Returns a list setting's value. The list may be allocated from `a`. */
+struct config_list setting_list(struct settings s, enum config_id id, struct arena *a);
 bool setting_is_null(struct settings s, enum config_id id);
-/* The value of any type as DescribeConfigs shows it. NULL: it is null. */
+/* Returns the value of a setting of any type as text, as DescribeConfigs shows it. Returns NULL if the value
+ * is null. */
 const char *setting_shown(struct settings s, enum config_id id, struct arena *a);
-/* For T_leader_replication_throttled_replicas and T_follower_replication_throttled_replicas: true if the list has "*" or this replica. */
+/* Returns true if a topic's list of throttled replicas is "*", or names this partition and broker. `id` is
+ * T_leader_replication_throttled_replicas or T_follower_replication_throttled_replicas. */
 bool setting_names_replica(struct settings s, enum config_id id, int32_t partition, int32_t broker);

@@ -1,14 +1,19 @@
-/* Decides whether a schema that a client posts is one that a registry has stored. The answer doesn't depend on how the stored schema
- * came there: registered, imported, or inherited from another registry, which prints schemas in its own layout.
+/* Decides whether a schema that a client posts is the same as a schema that the registry has stored. The
+ * answer doesn't depend on how the stored schema got there. It may have been registered, imported, or
+ * inherited from another registry that prints schemas in its own layout.
  *
- * Two schemas are the same if
- *   1. they have the same format,
- *   2. they have the same references, in any order, and
- *   3. their texts differ only in layout and comments. With normalization, an order that has no meaning doesn't count either.
- * An Avro schema without references may also spell out the types that the stored one refers to, as Java's generated classes do.
- * In protobuf, each message must also have the same index in both, because records name their message by that index.
+ * Two schemas are the same if all of this holds:
+ * 1. They have the same format.
+ * 2. They have the same references, in any order.
+ * 3. Their texts differ only in layout and comments. If the client asks for normalization, they may also
+ *    differ in any order that has no meaning.
  *
- * Loop, memory and errors: as in schema.h. Once a limit of the work is exceeded, no two schemas are the same. */
+ * An Avro schema without references may also define inline the types that the stored schema refers to, as
+ * Java's generated classes do. In protobuf, each message must also have the same index in both schemas,
+ * because a record names its message by that index.
+ *
+ * The rules on threads, memory and errors are those of schema.h. Once the work has exceeded one of its
+ * limits, no two schemas count as the same. */
 #pragma once
 #include "schema/schema.h"
 
@@ -20,7 +25,7 @@ struct references {
     VECTOR(struct reference);
 };
 
-/* All that counts. */
+/* Everything that decides whether two schemas are the same: the parsed schema and its references. */
 struct schema_identity {
     const struct schema *schema;
     struct references references;
@@ -29,12 +34,14 @@ struct schema_identity {
 bool schema_is_same(struct schema_work *w, const struct schema_identity *posted,
                     const struct schema_identity *stored, bool normalizes);
 
-/* What a registry can know of a schema without parsing the schema's text. */
+/* What the registry can know about a schema without parsing the schema's text. It is a quick filter before
+ * schema_is_same(). */
 struct schema_summary {
     enum schema_type type;
-    uint64_t references_hash; /* 0: it has no references */
+    uint64_t references_hash; /* a hash of the schema's references, or 0 if it has none */
 };
 
 struct schema_summary schema_summarize(enum schema_type type, const struct references *all, uint64_t seed);
-/* False only if schema_is_same() would be false too. */
+/* A quick filter, which compares two schemas without parsing them. Returns false only if schema_is_same()
+ * would return false too. */
 bool schema_may_be_same(struct schema_summary posted, struct schema_summary stored);

@@ -1,9 +1,13 @@
-/* The budget and the findings of one piece of work on schemas. Schemas and records are hostile input, so all work pays steps, and all
- * recursion counts its depth.
+/* A struct schema_work has the budget and the error messages of one piece of work on schemas, such as parsing
+ * a schema or decoding a record. Schemas and records may come from an attacker, so time, memory and recursion
+ * are limited. Time is counted in "steps": all code charges its steps with schema_step(), and all recursion
+ * goes through schema_enter(). A "problem" is an error message for the user.
  *
- * Loop:   one thread at a time. A node does this work in the pool.
- * Memory: everything lies in the arena, which has no limit of its own. schema_step() fails once it has grown beyond `bytes_max`.
- * Always: once a limit is exceeded, every later step fails, and schema_why() says which limit it was. */
+ * Loop:   one thread at a time. A node does this work in its thread pool.
+ * Memory: everything is allocated from the arena, which has no limit of its own. schema_step() fails once the
+ *         arena has grown beyond `bytes_max`.
+ * Always: once a limit is exceeded, every later step fails, and schema_why() says which limit was
+ *         exceeded. */
 #pragma once
 #include "base/containers/vector.h"
 #include "base/text/json_doc.h"
@@ -11,7 +15,8 @@
 enum {
     SCHEMA_TEXT_MAX = 1 << 20,
     SCHEMA_DEPTH_MAX = 200,
-    SCHEMA_STEPS_MAX = 10000000, /* a step takes about 100 ns at most */
+    /* The most steps of one piece of work. A step stands for at most about 100 ns. */
+    SCHEMA_STEPS_MAX = 10000000,
     SCHEMA_BYTES_MAX = 32 << 20,
     SCHEMA_PROBLEMS_MAX = 10,
     SCHEMA_PROBLEM_LEN_MAX = 500
@@ -19,23 +24,32 @@ enum {
 
 struct schema_work {
     struct arena *arena;
-    uint64_t seed; /* for hash maps */
+    uint64_t seed; /* the seed for hash maps */
     int64_t steps_left;
     size_t bytes_max;
     int depth;
-    const char *exceeded; /* NULL: no limit is. Like the problems, it may lie in the arena */
-    /* Sentences for the user, without a full stop. To try an alternative, remember `n` and set it back. */
+    /* A message that says which limit was exceeded, or NULL if none was. Like the texts in `problems`, it may
+     * be allocated from the arena. */
+    const char *exceeded;
+    /* The error messages for the user, each a sentence without a full stop. To try an alternative without
+     * reporting its errors, save problems.n, and restore it afterwards. */
     VECTOR(const char *) problems;
 };
 
-struct schema_work schema_work_begin(struct arena *arena, uint64_t seed); /* with the limits above */
-bool schema_step(struct schema_work *w, int64_t steps);                   /* false: a limit is exceeded */
-/* Takes a step, and goes one level deeper. Call schema_leave() only after `true`. */
+/* Returns a new piece of work with the default limits (SCHEMA_STEPS_MAX and SCHEMA_BYTES_MAX). */
+struct schema_work schema_work_begin(struct arena *arena, uint64_t seed);
+/* Charges `steps` to the work's budget. Returns false if a limit is exceeded. */
+bool schema_step(struct schema_work *w, int64_t steps);
+/* Call this before each recursion. It charges one step, and counts one more level of depth. Returns false if
+ * a limit is exceeded. Call schema_leave() only if it has returned true. */
 bool schema_enter(struct schema_work *w);
 void schema_leave(struct schema_work *w);
-/* Adds a problem, unless there are enough. Returns false. */
+/* Adds an error message to the work, unless the work already has SCHEMA_PROBLEMS_MAX messages. Always returns
+ * false. */
 bool schema_fail(struct schema_work *w, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-const char *schema_why(struct schema_work *w); /* the exceeded limit, or else all problems in one text */
+/* Returns why the work has failed: the exceeded limit, or else all error messages joined into one text. */
+const char *schema_why(struct schema_work *w);
 
-/* Parses JSON within the limits of the work. A string may contain a NUL. NULL: see schema_why(). */
+/* Parses JSON within the limits of the work. A string may contain a NUL. Returns NULL after an error, which
+ * schema_why() then describes. */
 const struct doc *schema_parse_json(struct schema_work *w, struct slice text);

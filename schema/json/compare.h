@@ -1,5 +1,8 @@
-/* Proves that each value that is valid for the writer is valid for the reader.
- * Always: `true` is a proof. `false` only says that none was found: two different patterns, for example, are never compared. */
+/* Checks the compatibility of two JSON Schemas, by trying to prove that every value that is valid for the
+ * writer's schema is valid for the reader's schema.
+ *
+ * Always: a result of true is a proof. A result of false only says that no proof was found. For example, two
+ *         different regular expressions are never compared. */
 #pragma once
 #include "schema/json/model.h"
 

@@ -1,14 +1,17 @@
-/* A JSON Schema as a graph. A node is a schema or a subschema, with a rule for each keyword that restricts values.
- * Always: all drafts are expressed in the terms of 2020-12, and annotations are gone. Each cycle passes through a property or an item.
- *         Names are followed by a NUL. */
+/* A compiled JSON Schema, as a graph. A "node" is a schema or a subschema. A node has one "rule" for each of
+ * its keywords that restricts values, such as "minimum". A rule's "entries" are the keyword's arguments.
+ *
+ * Always: all drafts are translated to the keywords of draft 2020-12, and annotations have no rules. Each
+ *         cycle in the graph passes through a property or an array's item. Each name is followed by a NUL. */
 #pragma once
 #include "schema/json/value.h"
 #include "schema/schema.h"
 
-/* In the order in which rules are checked. The comments say what a rule's entries are. */
+/* The keywords of JSON Schema that restrict values, in the order in which they are checked. The comments say
+ * what js_rule has as its entries for each group of keywords. */
 enum js_keyword {
-    KW_TYPE, /* none: see js_node.types */
-    /* Values, named and sorted by js_value_key(): */
+    KW_TYPE, /* has no entries, because js_node.types has the allowed types */
+    /* The entries of these keywords are JSON values. Each is named and sorted by its js_value_key(). */
     KW_CONST,
     KW_ENUM,
     KW_MINIMUM,
@@ -25,11 +28,13 @@ enum js_keyword {
     KW_MAX_PROPERTIES,
     KW_MAX_CONTAINS,
     KW_UNIQUE_ITEMS,
-    /* Sorted names: */
+    /* The entries of these keywords are names, in sorted order. */
     KW_PATTERN,
     KW_REQUIRED,
-    KW_UNRESOLVED, /* a reference of a stored schema that leads nowhere */
-    /* Nodes for the parts of a value, sorted by their names if they have any: */
+    /* Stands for a $ref that can't be resolved, in a schema that the registry has already stored. */
+    KW_UNRESOLVED,
+    /* The entries of these keywords are subschemas for a value's properties or items. Entries that have names
+     * are sorted by name. */
     KW_PROPERTIES,
     KW_PATTERN_PROPERTIES,
     KW_ADDITIONAL_PROPERTIES,
@@ -37,17 +42,18 @@ enum js_keyword {
     KW_PREFIX_ITEMS,
     KW_ITEMS,
     KW_CONTAINS,
-    /* Nodes for the value itself: */
+    /* The entries of these keywords are subschemas that apply to the value itself. */
     KW_REF,
-    KW_DYNAMIC_REF, /* named by its anchor */
+    KW_DYNAMIC_REF, /* the entry's name is the reference's anchor */
     KW_ALL_OF,
     KW_ANY_OF,
     KW_ONE_OF,
     KW_NOT,
-    KW_IF, /* if, then and else */
+    KW_IF, /* stands for "if", "then" and "else" together */
     KW_DEPENDENT_REQUIRED,
     KW_DEPENDENT_SCHEMAS,
-    /* A node for the parts that no rule above has evaluated: */
+    /* These keywords have one subschema, for the properties or items that no earlier keyword has
+     * evaluated. */
     KW_UNEVALUATED_PROPERTIES,
     KW_UNEVALUATED_ITEMS,
     KW_NONE,
@@ -61,9 +67,10 @@ struct js_entry {
 
 struct js_rule {
     enum js_keyword keyword;
-    unsigned types;           /* values of other types always pass */
-    const struct doc *source; /* the keyword as it was written */
-    int64_t count;            /* of minLength and the like */
+    /* The JSON types to which the rule applies, as JS_* bits. Values of other types always pass. */
+    unsigned types;
+    const struct doc *source; /* the keyword's JSON, as it was written in the schema */
+    int64_t count;            /* the number of a keyword such as minLength */
     VECTOR(struct js_entry);
     struct js_rule *next;
 };
@@ -71,8 +78,9 @@ struct js_rule {
 struct js_node {
     unsigned types;
     struct js_rule *rules;
-    const struct doc *source; /* has the annotations; may be NULL */
-    /* Of the resource that the node is in; unsorted, and may be NULL. */
+    const struct doc *source; /* the subschema's JSON, which has its annotations; may be NULL */
+    /* The $dynamicAnchors of the schema resource that contains this node. The entries aren't sorted. May be
+     * NULL. */
     const struct js_rule *dynamic_anchors;
 };
 extern const struct js_node js_anything, js_nothing;
@@ -83,21 +91,30 @@ struct js_schema {
     VECTOR(struct schema_import) imports;
     bool is_stored;
     const struct js_node *root;
-    bool is_dynamic; /* the target of a $dynamicRef may depend on the way to it */
+    /* True if the target of a $dynamicRef may depend on the path by which validation reaches the
+     * reference. */
+    bool is_dynamic;
 };
 
-bool js_compile(struct schema_work *w, struct js_schema *s); /* sets the last two fields */
+/* Compiles s->doc into a graph, and sets s->root and s->is_dynamic. */
+bool js_compile(struct schema_work *w, struct js_schema *s);
 
-/* Both return NULL if there is none. */
+/* js_rule_of() returns the node's rule for a keyword, and js_child() returns that rule's subschema. Both
+ * return NULL if the node has no such keyword. */
 const struct js_rule *js_rule_of(const struct js_node *node, enum js_keyword keyword);
 const struct js_node *js_child(const struct js_node *node, enum js_keyword keyword);
-/* The rule may be NULL. */
+/* Finds the rule's entry with this name. `rule` may be NULL. */
 const struct js_entry *js_find(struct schema_work *w, const struct js_rule *rule, struct slice name);
 void js_sort_entries(struct js_rule *rule);
 int64_t js_count(const struct js_node *node, enum js_keyword keyword, int64_t otherwise);
 int js_prefix_len(const struct js_node *node);
-bool js_is_in_place(const struct js_rule *rule); /* its nodes apply to the value itself */
-/* For the four limits of numbers: above 0 if the number is on the allowed side, and 0 if it is the limit itself. */
+/* Returns true if the rule's subschemas apply to the value itself, as with allOf, and not to the value's
+ * properties or items. */
+bool js_is_in_place(const struct js_rule *rule);
+/* Compares a number with the bound of a rule minimum, maximum, exclusiveMinimum or exclusiveMaximum. The
+ * result is positive if the number is on the allowed side, 0 if it equals the bound, and negative
+ * otherwise. */
 int js_side_of_limit(struct schema_work *w, const struct js_rule *limit, struct slice number);
 bool js_is_exclusive(const struct js_rule *limit);
-const char *js_rule_excerpt(struct schema_work *w, const struct js_rule *rule); /* for a message */
+/* Returns a short text of the rule, for an error message. */
+const char *js_rule_excerpt(struct schema_work *w, const struct js_rule *rule);

@@ -1,12 +1,17 @@
-/* The regular expressions of one piece of work. A schema keeps only their texts, because nothing is freed with it but its arena.
- * Memory: each pattern is compiled at its first use, and kept until js_patterns_drop(). Its text must live as long.
- * Errors: a match that can't be decided ends the work, like an exceeded limit. So `not` can't turn it into a success. */
+/* Compiles and matches the regular expressions of JSON Schemas, with a cache for one piece of work
+ * (schema/work.h). A schema itself keeps only the patterns' texts, because freeing a schema frees only its
+ * arena, and couldn't free compiled patterns.
+ *
+ * Memory: each pattern is compiled at its first use, and is kept until js_patterns_drop(). The pattern's text
+ *         must stay valid that long.
+ * Errors: a match that can't be decided fails the whole work, as an exceeded limit does. So the keyword `not`
+ *         can't turn such a failure into a success. */
 #pragma once
 #include "base/containers/map.h"
 #include "schema/work.h"
 
 struct js_patterns {
-    struct schema_work *work; /* the caller sets this, and zeroes the rest */
+    struct schema_work *work; /* The caller sets this field, and zeroes the other fields. */
     struct heap *heap;
     struct map compiled;
     struct regex_matcher *matcher;
@@ -15,5 +20,6 @@ struct js_patterns {
 void js_patterns_drop(struct js_patterns *p);
 bool js_pattern_is_valid(struct js_patterns *p, struct slice pattern);
 bool js_pattern_finds(struct js_patterns *p, struct slice pattern, struct slice text);
-/* True only if no text matches both, as with ^s_ and ^i_. */
+/* Returns true only if no text can match both patterns, as with ^s_ and ^i_. False means that this isn't
+ * certain. */
 bool js_patterns_are_disjoint(struct js_patterns *p, struct slice a, struct slice b);

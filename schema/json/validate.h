@@ -1,19 +1,27 @@
-/* Checks a value against a schema. "format" is an annotation, and isn't checked.
- * Errors: once a limit is exceeded, the result is false. */
+/* Validates a JSON value against a JSON Schema. The keyword "format" is treated as an annotation, and isn't
+ * checked.
+ *
+ * Errors: once the work has exceeded one of its limits (schema/work.h), the result is false. */
 #pragma once
 #include "schema/json/model.h"
 #include "schema/json/pattern.h"
 
-/* For a record. It reports the first problem. */
+/* Returns true if a record's value is valid for the schema `node`. Otherwise it adds an error message for the
+ * first problem to the work. */
 bool js_validate(struct js_patterns *patterns, const struct js_node *node, const struct doc *value);
-/* For a value in an "enum", where 1 and 1.0 stand for each other. It reports nothing. */
+/* A value that is listed in an "enum", for checking with js_allows() against another schema. In an enum, 1
+ * and 1.0 stand for each other, although a schema may tell them apart. js_allows() adds no error message. */
 struct js_listed {
     const struct doc *value;
-    unsigned type;     /* one bit, so it says how an integer is written */
-    bool is_ambiguous; /* is set if a result may depend on how an integer inside the value is written */
+    /* The value's type, as a single JS_* bit. So for an integer it says whether 1 or 1.0 is meant. */
+    unsigned type;
+    /* js_allows() sets this if its result may depend on whether an integer nested in the value is written as
+     * 1 or as 1.0. */
+    bool is_ambiguous;
 };
 bool js_allows(struct js_patterns *patterns, const struct js_node *node, struct js_listed *listed);
-/* True if the node's "properties" or "patternProperties" cover the name. */
+/* Returns true if the schema's "properties" or "patternProperties" cover the property `name`. */
 bool js_declares(struct js_patterns *patterns, const struct js_node *node, struct slice name);
-/* The types that the node allows, or more. */
+/* Returns the JSON types that the schema may allow, as JS_* bits. The result includes every allowed type, and
+ * may include further types. */
 unsigned js_likely_types(struct schema_work *w, const struct js_node *node);

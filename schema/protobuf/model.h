@@ -1,8 +1,13 @@
-/* A linked .proto file: its descriptor, and for each declaration a node that points to what the declaration's names mean.
+/* A parsed .proto file whose names are resolved. The file has its protobuf descriptor, and one "node" for
+ * each declaration, such as a message or a field. A node points to the nodes that the declaration's names
+ * refer to.
  *
- * Memory: everything lies in the arena of the work that has parsed the file, and never changes afterwards.
- * Always: a full name begins with a dot, and has at most PB_NAME_MAX bytes. Messages are nested at most PB_NESTING_MAX deep.
- * Errors: a look-up pays steps, and finds nothing once a limit is exceeded. */
+ * Memory: everything is allocated from the arena of the work that has parsed the file (schema/work.h), and
+ *         never changes afterwards.
+ * Always: a full name begins with a dot, and has at most PB_NAME_MAX bytes. Messages are nested at most
+ *         PB_NESTING_MAX deep.
+ * Errors: each lookup is charged to the work's budget, and finds nothing once a limit of that budget is
+ *         exceeded. */
 #pragma once
 #include "base/text/text.h"
 #include "file_descriptor.pb-c.h"
@@ -10,7 +15,7 @@
 
 enum { PB_NAME_MAX = 1000, PB_NESTING_MAX = 32, PB_NUMBER_MAX = (1 << 29) - 1 };
 
-/* These three have the numbers of the format. */
+/* The values of the next three enums are the numbers that protobuf itself uses. */
 enum pb_label { PB_OPTIONAL = 1, PB_REQUIRED, PB_REPEATED };
 enum pb_wire { WIRE_VARINT, WIRE_FIXED64, WIRE_LENGTH, WIRE_GROUP, WIRE_GROUP_END, WIRE_FIXED32 };
 enum pb_type {
@@ -38,8 +43,9 @@ enum pb_type {
 struct pb_type_info {
     const char *name;
     enum pb_wire wire;
-    enum pb_type family; /* the types of a family can read each other */
-    int bits;            /* 0: it is no integer */
+    /* Types of the same family are compatible: a field of one type can read data of another. */
+    enum pb_type family;
+    int bits; /* the width of an integer type, or 0 if the type is no integer */
     bool is_signed;
 };
 extern const struct pb_type_info pb_types[PB_TYPES];
@@ -59,11 +65,13 @@ enum pb_kind {
     NODE_PACKAGE
 };
 
-/* How a type looks in JSON. */
+/* How a message or an enum is represented in JSON. Map entries and protobuf's well-known types have special
+ * forms. */
 enum pb_form {
     FORM_PLAIN,
     FORM_MAP_ENTRY,
-    FORM_ONLY_FIELD, /* the wrappers, Struct and ListValue */
+    /* Represented by the value of its only field: the wrapper types, Struct and ListValue. */
+    FORM_ONLY_FIELD,
     FORM_TIMESTAMP,
     FORM_DURATION,
     FORM_FIELD_MASK,
@@ -76,7 +84,8 @@ struct pb_nodes {
     VECTOR(struct pb_node *);
 };
 
-/* Finds nodes by a name and a number. Among equal keys, the first declaration comes first. */
+/* An entry of a struct pb_index, which finds nodes by a name and a number. Among entries with equal keys, the
+ * earliest declaration comes first. */
 struct pb_key {
     const char *name;
     int32_t number;
@@ -85,13 +94,15 @@ struct pb_key {
 struct pb_index {
     VECTOR(struct pb_key);
 };
-enum { BY_NAME, BY_JSON_NAME }; /* the number in a key that needs only a name */
+/* Values for pb_key.number in a key that consists only of a name. They say which kind of name it is. */
+enum { BY_NAME, BY_JSON_NAME };
 
 struct pb_node {
     enum pb_kind kind;
     enum pb_form form;
-    int order;      /* in the file's nodes */
-    int32_t number; /* of a message: its index in the descriptor */
+    int order; /* the node's index in pb_file.nodes */
+    /* The number of a field or of an enum's constant. For a message, its index in the descriptor. */
+    int32_t number;
     char *name, *full_name;
     const struct pb_file *file;
     struct pb_node *parent;
@@ -103,26 +114,35 @@ struct pb_node {
         PbEnum *enumeration;
         PbMethod *method;
     };
-    ProtobufCBinaryData *options; /* in the descriptor, like has_options */
+    /* Points to the encoded options in the node's descriptor. `has_options` points into the descriptor
+     * too. */
+    ProtobufCBinaryData *options;
     protobuf_c_boolean *has_options;
-    VECTOR(const char *) option_texts; /* canonical, each as `name = value` */
+    VECTOR(const char *) option_texts; /* the options as canonical text, each as `name = value` */
 
     struct pb_nodes members; /* the fields of a message or a oneof, or the constants of an enum */
     struct pb_nodes messages;
-    struct pb_nodes others;      /* all other declarations in it */
-    struct pb_index index;       /* of the members; the key for a number has an empty name */
-    const struct pb_node *owner; /* the field that declares this group or map entry */
+    struct pb_nodes others; /* the nested declarations that are neither in `members` nor in `messages` */
+    /* Finds the members by name or by number. A key for a number has an empty name. */
+    struct pb_index index;
+    /* For the message type of a group or of a map's entry, the field that declares it. */
+    const struct pb_node *owner;
     int n_required;
 
-    /* Of a message; see indexes.c: */
+    /* The next two fields are only for a message. index_in_text is the message's index among the messages of
+     * the printed text, which may differ from its index in the descriptor (indexes.c). */
     int32_t index_in_text;
-    bool is_spelled_out; /* it is an entry that is printed as a message, and its owner as a repeated field */
+    /* True for a map's entry type that is printed as an explicit message. The map's field is then printed as
+     * a repeated field, instead of as map<K, V>. */
+    bool is_spelled_out;
 
-    /* Of a field or an extension: */
+    /* The remaining fields are only for a field or an extension. */
     bool is_packed;
-    bool has_map_syntax;   /* it was written as map<K, V> */
-    struct pb_node *type;  /* NULL: a scalar */
-    struct pb_node *oneof; /* NULL also for proto3's `optional` */
+    bool has_map_syntax;  /* true if the field was written as map<K, V> */
+    struct pb_node *type; /* the field's message or enum type, or NULL for a scalar type */
+    /* The oneof that contains the field, or NULL. It is also NULL for proto3's `optional`, although the
+     * descriptor has a oneof for that. */
+    struct pb_node *oneof;
     const struct pb_node *extendee;
 };
 
@@ -136,9 +156,12 @@ struct pb_file {
     bool is_proto3, is_stored;
     struct pb_node *root;
     struct pb_nodes nodes;
-    struct pb_index symbols;    /* by full name */
-    struct pb_index extensions; /* by the extendee's full name, and the number */
-    /* Each begins with the file itself: what an importer sees, what the file sees, and all that it imports at any depth. */
+    struct pb_index symbols; /* finds the file's declarations by their full names */
+    /* Finds the file's extensions by the full name of the extended message, and the field's number. */
+    struct pb_index extensions;
+    /* Three lists of files, each of which begins with this file itself. `exported` has the files that an
+     * importer of this file sees. `visible` has the files that this file sees. `reachable` has all files that
+     * this file imports, at any depth. */
     struct pb_files exported, visible, reachable;
 };
 
@@ -149,14 +172,17 @@ struct pb_node *pb_index_find(struct schema_work *w, const struct pb_index *inde
                               int32_t number);
 
 struct pb_node *pb_find(struct schema_work *w, const struct pb_files *files, const char *full_name);
-/* Searches all reachable files for a name that lacks its first dot. Of a URL, only the last part counts. */
+/* Finds a declaration of this kind in `file` and all files that it imports at any depth. `name` is a full
+ * name without the leading dot. If `name` is a URL, as in an Any, only the part after the last slash is
+ * used. */
 const struct pb_node *pb_find_global(struct schema_work *w, const struct pb_file *file, struct slice name,
                                      enum pb_kind kind);
-/* Searches from `scope` outwards, as protoc does. */
+/* Resolves a name as protoc does, by searching `scope` and then each enclosing scope. */
 struct pb_node *pb_resolve(struct schema_work *w, const struct pb_node *scope, const char *name,
                            bool only_types);
 const struct pb_node *pb_member(struct schema_work *w, const struct pb_node *type, int32_t number);
-/* A field, or an extension that `file` can reach. */
+/* Finds the field of `message` with this number, or else an extension with this number in `file` or its
+ * imports. */
 const struct pb_node *pb_field(struct schema_work *w, const struct pb_file *file,
                                const struct pb_node *message, int32_t number);
 bool pb_extends(struct schema_work *w, const struct pb_file *file, const struct pb_node *extension,
@@ -164,19 +190,24 @@ bool pb_extends(struct schema_work *w, const struct pb_file *file, const struct 
 
 bool pb_is_repeated(const struct pb_node *field);
 bool pb_is_map(const struct pb_node *field);
-bool pb_is_message(const struct pb_node *field);             /* or a group */
-bool pb_is_numeric(const struct pb_node *field);             /* also enums and bool */
-bool pb_has_presence(const struct pb_node *field);           /* a zero differs from no value */
-enum pb_label pb_written_label(const struct pb_node *field); /* 0: its text has none */
+/* Returns true if the field's type is a message or a group. */
+bool pb_is_message(const struct pb_node *field);
+/* Returns true if the field's type is a number, an enum or bool. */
+bool pb_is_numeric(const struct pb_node *field);
+/* Returns true if the field distinguishes a zero value from an unset value. */
+bool pb_has_presence(const struct pb_node *field);
+/* Returns the label that the field has in the .proto text, or 0 if the text has no label. */
+enum pb_label pb_written_label(const struct pb_node *field);
 const char *pb_type_text(struct schema_work *w, const struct pb_node *field);
 char *pb_camel_case(struct schema_work *w, const char *name);
 char *pb_lower_case(struct schema_work *w, const char *name);
 char *pb_entry_name(struct schema_work *w, const char *field_name);
 
-/* Adds a problem that begins with the node's name. Returns false. */
+/* Adds an error message that begins with the node's name to the work. Returns false. */
 bool pb_fail(struct schema_work *w, const struct pb_node *node, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-/* The same for a flaw that a stored schema may have. For such a schema it is true. */
+/* Like pb_fail(), but for a mistake that is tolerated in a schema that the registry has already stored. For
+ * such a schema, the macro adds no message and evaluates to true. */
 #define pb_flaw(w, node, ...) ((node)->file->is_stored || pb_fail(w, node, __VA_ARGS__))
 
 static inline const char *pb_package(const PbFile *d)

@@ -1,34 +1,46 @@
-/* The passes over a file, which format.c puts together. Each lies in the file of its name.
- * Errors: NULL or false, with a problem or an exceeded limit in the work. */
+/* The passes that parse, check, print and use a .proto file. format.c runs them in order. Each pass is in the
+ * .c file with its name, such as pb_link() in link.c.
+ *
+ * Errors: a pass that fails returns NULL or false. The work (schema/work.h) then has an error message or an
+ *         exceeded limit. */
 #pragma once
 #include "schema/protobuf/model.h"
 
-/* ---- making a file, in this order ---- */
+/* ---- the passes that build a pb_file, in this order ---- */
 
-/* Names of types stay as they are written. `options` hold text, one option in each line, as pb_take_option() writes it. */
+/* Parses the text of a .proto file into a descriptor. The names of types aren't resolved yet, and stay as
+ * they are written. The descriptor's `options` fields hold text for now: one option in each line, as
+ * pb_take_option() writes it. */
 PbFile *pb_parse(struct schema_work *w, struct slice text);
-/* Makes the nodes, and resolves names and defaults. The descriptor may be hostile. The lists of files must be complete. */
+/* Creates the file's nodes, and resolves names and default values. The descriptor may come from an attacker.
+ * The file's lists `exported`, `visible` and `reachable` must be complete before. */
 bool pb_link(struct schema_work *w, struct pb_file *file);
-/* Replaces the text in a node's options by their encoding. `standard` is standard_options.proto. */
+/* Replaces the text in a node's options by their binary encoding. `standard` is the parsed
+ * standard_options.proto. */
 bool pb_options_encode(struct schema_work *w, const struct pb_file *standard, struct pb_node *node);
-/* Applies the rules of the language, and finds maps, groups, packed fields and well-known types. */
+/* Checks the file against the rules of the protobuf language, and marks the maps, groups, packed fields and
+ * well-known types. */
 bool pb_check(struct schema_work *w, struct pb_file *file);
-/* Fills option_texts. */
+/* Fills in node->option_texts from the node's encoded options. */
 bool pb_options_describe(struct schema_work *w, const struct pb_file *standard, struct pb_node *node);
-/* Decides which entries of maps are spelled out, and fills index_in_text. It lies in indexes.c. */
+/* Decides which entry types of maps are printed as explicit messages, and fills in each message's
+ * index_in_text. The code and its reasons are in indexes.c. */
 void pb_place_messages(struct schema_work *w, struct pb_file *file, struct schema_sender sender,
                        bool is_from_text);
 
-/* ---- using it ---- */
+/* ---- the passes that use a pb_file ---- */
 
 struct pb_layout {
     bool is_sorted;
-    bool is_outline; /* only for comparing: it leaves out where maps, oneofs and imports are declared */
+    /* True to print a text that is only for comparing two files. That text doesn't show at which positions
+     * maps, oneofs and imports are declared. */
+    bool is_outline;
 };
 bool pb_print(struct schema_work *w, const struct pb_file *file, struct pb_layout layout, struct bytes *out);
 bool pb_can_read(struct schema_work *w, const struct schema *reader, const struct schema *writer);
 bool pb_decode(struct schema_work *w, const struct schema *s, struct slice payload, struct bytes *out);
-/* The second half of pb_decode(), after pb_take_indexes(). */
+/* Converts an encoded message of a known type to JSON. This is what pb_decode() does after pb_take_indexes()
+ * has found the type. */
 bool pb_decode_message(struct schema_work *w, const struct pb_file *file, const struct pb_node *type,
                        struct slice bytes, struct bytes *out);
 bool pb_encode(struct schema_work *w, const struct schema *s, struct slice message, struct slice json,
@@ -36,10 +48,13 @@ bool pb_encode(struct schema_work *w, const struct schema *s, struct slice messa
 
 /* ---- indexes.c ---- */
 
-/* NULL: the payload's indexes name no message. There is a problem in the work only if they fit two messages. */
+/* Removes Confluent's message indexes from the front of *payload, and returns the message type that they
+ * select. Returns NULL if the indexes select no single message. An error message is added to the work only if
+ * the indexes fit two messages. */
 const struct pb_node *pb_take_indexes(struct schema_work *w, const struct pb_node *root,
                                       struct slice *payload);
-/* False: a reader might take the record for another message. */
+/* Appends Confluent's message indexes for this message type to `out`. Returns false if the indexes are
+ * ambiguous, so that a consumer might decode the record as another message. */
 bool pb_put_indexes(struct schema_work *w, const struct pb_node *message, struct bytes *out);
 bool pb_have_same_indexes(struct schema_work *w, const struct pb_file *posted, const struct pb_file *stored,
                           bool normalizes);

@@ -1,5 +1,7 @@
-/* Reads and writes the fields of encoded messages, for records and for options. Numbers are held as in tokens.h.
- * Memory: values lie in the work's arena, and point into the input. */
+/* Reads and writes fields in protobuf's binary encoding, for Kafka records and for the options in
+ * descriptors. A number of any type is held in a uint64_t, as tokens.h describes.
+ *
+ * Memory: values are allocated from the work's arena, and point into the input. */
 #pragma once
 #include "schema/protobuf/model.h"
 
@@ -11,7 +13,8 @@ struct pb_raw {
     uint64_t number;
     struct slice bytes;
 };
-/* Takes one field from `rest`. False: there is none, or it is malformed; no problem is added. */
+/* Parses one encoded field from the front of *rest, and advances *rest. Returns false if no field is left, or
+ * the field is malformed. No error message is added to the work. */
 bool pb_take_raw(struct schema_work *w, struct slice *rest, struct pb_raw *out);
 
 struct pb_value {
@@ -33,18 +36,23 @@ static inline struct slice pb_bytes(struct pb_value v)
     return v.len > 0 ? slice_of(v.p, v.len) : SLICE("");
 }
 
-/* Reads one level of a message as protobuf's libraries do: the last value of a field, a oneof or a map's key counts, the parts of a
- * message are merged, and unknown fields and zeros without presence are dropped. The values are sorted by field, and maps by key. */
+/* Reads the fields of an encoded message, without descending into nested messages. It follows the rules of
+ * protobuf's libraries: the last value of a field, of a oneof or of a map's key wins, and repeated
+ * occurrences of a message field are merged. Unknown fields are dropped, and so are zero values of fields
+ * without presence. The result is sorted by field, and a map's entries by key. */
 bool pb_read(struct schema_work *w, const struct pb_file *file, const struct pb_node *type,
              struct slice bytes, struct pb_values *out);
-/* Returns the field's zero if it has no value. */
+/* Returns the field's value among `values`, or the zero of the field's type if the field has no value. */
 struct pb_value pb_value_of(const struct pb_values *values, const struct pb_node *field);
-int pb_run_end(const struct pb_values *values, int at); /* the index after the last value of the same field */
+/* Returns the index after the last value that belongs to the same field as the value at the index `at`. */
+int pb_run_end(const struct pb_values *values, int at);
 
 void pb_put_varint(struct bytes *out, uint64_t number);
-void pb_put_packed(struct bytes *out, const struct pb_node *field, uint64_t number); /* without a tag */
+/* Appends a number as an element of a packed field, so without a tag. */
+void pb_put_packed(struct bytes *out, const struct pb_node *field, uint64_t number);
 void pb_put_number(struct bytes *out, const struct pb_node *field, uint64_t number);
 void pb_put_bytes(struct bytes *out, const struct pb_node *field, struct slice bytes);
-/* These enclose a message, a group or packed numbers. */
+/* Call pb_open() before, and pb_close() after, appending the content of a nested message, a group or a packed
+ * field. Pass the result of pb_open() as `opened`. */
 size_t pb_open(struct bytes *out, const struct pb_node *field);
 bool pb_close(struct schema_work *w, struct bytes *out, const struct pb_node *field, size_t opened);

@@ -1,12 +1,13 @@
-/* Assignments of replicas to brokers. */
+/* Replica assignments, as in a partition reassignment: which brokers and log directories should have each
+ * partition's replicas. */
 #pragma once
 #include "base/mem.h"
 
 struct assignment {
     struct slice topic;
     int32_t partition;
-    int32_t *replicas;  /* ids of brokers, the preferred leader first */
-    struct slice *dirs; /* the log directory of each replica; null: any */
+    int32_t *replicas;  /* the ids of the brokers, with the preferred leader first */
+    struct slice *dirs; /* the log directory of each replica; a null slice means any directory */
     int n;
 };
 
@@ -15,7 +16,8 @@ struct assignments {
     int n;
 };
 
-int assignment_order(const void *a, const void *b); /* by topic and partition */
+/* Compares two struct assignment by topic and partition, for qsort(). */
+int assignment_order(const void *a, const void *b);
 void assignments_sort(struct assignments *s);
 const struct assignment *assignments_find(const struct assignments *sorted, struct slice topic,
                                           int32_t partition);

@@ -1,11 +1,15 @@
-/* Finds the problems of a cluster in a view of it, for `weir status` and the status page. Their severities, limits and texts are in
- * findings.def.
+/* Finds a cluster's problems in a view of the cluster (view.h), for `weir status` and the status page. Each
+ * problem is a "finding". The findings' severities, thresholds and texts are in findings.def. A finding is
+ * either a "cause", such as a broker that is down, or an "effect" that is listed under its cause, such as
+ * under-replicated partitions.
  *
- * Loop:   any: a function of its arguments.
- * Memory: from the arena that is given.
- * Always: 1. A problem that another one explains is listed under that cause, and nowhere else. So is each partition.
- *         2. A cause is as severe as its worst effect, and the most severe one comes first.
- *         3. Each cause says what to do. */
+ * Loop:   any. The results depend only on the arguments.
+ * Memory: results are allocated from the given arena.
+ *
+ * 1. A problem that another problem explains is listed under that cause, and nowhere else. Likewise, each
+ *    affected partition is listed only once.
+ * 2. A cause is as severe as its worst effect. The most severe cause comes first.
+ * 3. Each cause tells the operator what to do. */
 #pragma once
 #include "cluster/findings.h"
 #include "cluster/view.h"
@@ -13,24 +17,30 @@
 enum { FINDING_NAMES_MAX = 20 };
 
 struct diagnosis {
-    struct finding *v; /* a vector */
+    struct finding *v; /* works with the macros of vector.h */
     int n, capacity;
 };
 
 struct finding {
     enum finding_id id;
-    enum verdict level; /* VERDICT_OK: information, not a problem */
+    /* The severity. VERDICT_OK means that the finding is only information, and no problem. */
+    enum verdict level;
     const char *what;
-    const char *next;                 /* what the operator can do about it; NULL for an effect */
-    struct view_names topics, groups; /* the first FINDING_NAMES_MAX that it is about */
-    struct diagnosis effects;         /* the worst first */
+    /* What the operator can do about the problem. NULL if this finding is the effect of another finding. */
+    const char *next;
+    /* The topics and groups that the finding concerns, at most FINDING_NAMES_MAX of each. */
+    struct view_names topics, groups;
+    struct diagnosis effects; /* the problems that this finding causes, the worst first */
 };
 
-/* flags: what a command needs to reach this cluster, such as " --bootstrap-server a:9092". Each command in the advice gets them. */
+/* Returns the problems of the cluster. `flags` has the command-line flags that are needed to reach this
+ * cluster, such as " --bootstrap-server a:9092". They are appended to each command that the advice
+ * suggests. */
 struct diagnosis diagnose(struct arena *a, const struct view *v, const char *flags);
 enum verdict diagnosis_worst(const struct diagnosis *d);
 
-/* True if the broker is fenced, or if it is silent while there is no controller that could fence it. */
+/* Returns true if the broker is fenced. Also returns true if the broker doesn't respond while there is no
+ * active controller that could fence it. */
 bool is_broker_down(const struct view *v, const struct view_broker *b);
-/* Returns the partition's problem, or FINDING_KINDS if it is healthy. */
+/* Returns the kind of the partition's problem, or FINDING_KINDS if the partition is healthy. */
 enum finding_id partition_problem(const struct view *v, const struct view_partition *p);

@@ -1,22 +1,26 @@
-/* Collects the findings of diagnosis.c, and puts them into sentences by the templates of findings.def.
+/* Collects the problems ("findings") that diagnosis.c detects, and turns them into sentences with the
+ * templates of findings.def.
  *
- * A finding stands on its own, as a *cause*, or below one, as its *effect*. For example, "broker 2 is down" has the effect that 40
- * partitions lack a replica.
+ * A finding is listed either at the top level, as a "cause", or below a cause, as an "effect". For example,
+ * the cause "broker 2 is down" has the effect that 40 partitions lack a replica.
  *
  * Loop:   any.
- * Memory: from the examination's arena. */
+ * Memory: results are allocated from the examination's arena. */
 #pragma once
 #include "cluster/diagnosis.h"
 
-enum { NAMED_MAX = 5 }; /* subjects that a sentence names */
+enum { NAMED_MAX = 5 }; /* The most brokers, topics or disks that one sentence lists by name. */
 
 #define NO_FINDING FINDING_KINDS
 
 struct examination {
     struct arena *arena;
     const struct view *view;
-    struct finding causes[FINDING_KINDS]; /* by id; what == NULL: not found */
-    enum finding_id *broker_causes;       /* indexed like view.brokers: why its replicas may be missing */
+    /* The top-level findings, indexed by finding_id. An element whose `what` is NULL wasn't found. */
+    struct finding causes[FINDING_KINDS];
+    /* For each broker, in the order of view.brokers, the finding that explains why the broker's replicas may
+     * be missing. */
+    enum finding_id *broker_causes;
 };
 
 /* The brokers, topics or disks that a finding is about. */
@@ -26,26 +30,27 @@ struct subjects {
 };
 void subject_add(struct subjects *s, struct slice name);
 #define SUBJECT_PRINTF(x, s, ...) subject_add(s, SLICE(arena_printf((x)->arena, __VA_ARGS__)))
-/* "a", "a and b", "a, b and c", "a, b, c, d, e and 7 more" */
+/* Lists the names for a sentence, as in "a", "a and b", "a, b and c", or "a, b, c, d, e and 7 more". */
 const char *subjects_text(struct arena *a, const struct subjects *s);
-/* "topic a", "topics a and b" */
+/* Lists the names after a noun in the singular or plural, as in "topic a" or "topics a and b". */
 const char *subjects_with_noun(struct arena *a, const char *noun, const struct subjects *s);
 struct view_names subjects_copy(struct arena *a, const struct subjects *s);
 
-/* For the placeholders of a template, which findings.def describes. */
+/* The values for the placeholders in a finding's text. findings.def describes the placeholders. */
 struct values {
     int n;
     const char *names, *detail;
 };
 
-/* Adds a finding as an effect of `cause`, which has been added before, or on its own if `cause` is NO_FINDING. */
+/* Adds the finding `id` as an effect of the finding `cause`, which must have been added before. If `cause` is
+ * NO_FINDING, the finding is added at the top level. */
 struct finding *add_finding(struct examination *x, enum finding_id cause, enum finding_id id,
                             struct values values);
-/* Adds a finding on its own, unless it has no subjects. */
+/* Adds a top-level finding about the brokers, topics or disks in `s`. Does nothing if `s` is empty. */
 void add_cause(struct examination *x, enum finding_id id, const struct subjects *s, const char *detail);
 void add_advice(struct examination *x, enum finding_id cause, enum finding_id advice, struct values values);
 
-/* Keeps the list sorted by severity. */
+/* Inserts a copy of the finding into the list `d`, which stays sorted by severity. */
 struct finding *finding_insert(struct arena *a, struct diagnosis *d, const struct finding *f);
-/* Puts `flags` at the end of each command that the advice quotes. */
+/* Returns `advice` with `flags` appended to each command that the advice quotes. */
 const char *add_flags_to_commands(struct arena *a, const char *advice, const char *flags);

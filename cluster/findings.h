@@ -1,10 +1,11 @@
-/* The table of everything that can be wrong with a cluster (findings.def). The status page, `weir status` and the alert rules
- * take their severities, limits and texts from it. */
+/* The table of all problems ("findings") that a cluster can have, from findings.def. The status page, `weir
+ * status` and the alert rules all take their severities, thresholds and texts from this table. */
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>
 
-/* These are also the exit codes of `weir status`, because Nagios and similar systems expect them. */
+/* The severity of a problem. The numbers are also the exit codes of `weir status`, because Nagios and similar
+ * monitoring systems expect these codes. */
 enum verdict { VERDICT_OK = 0, VERDICT_WARNING = 1, VERDICT_CRITICAL = 2, VERDICT_UNKNOWN = 3 };
 const char *verdict_name(enum verdict level);
 
@@ -17,38 +18,43 @@ enum finding_id {
 
 struct finding_kind {
     const char *name;
-    enum verdict severity; /* VERDICT_OK: information, not a problem */
+    enum verdict severity; /* VERDICT_OK means that the finding is only information, and no problem. */
     int64_t limit;
     const char *text, *advice;
 };
 extern const struct finding_kind finding_kinds[FINDING_KINDS];
 
-/* A replica that a move is adding doesn't have to be in sync yet. */
+/* Returns true if the partition has fewer in-sync replicas than it should. The `adding` replicas, which a
+ * reassignment is still adding, needn't be in sync yet. */
 static inline bool is_under_replicated(int in_sync, int replicas, int adding)
 {
     return in_sync < replicas - adding;
 }
 
-/* Adds numbers of records that a client or another node has chosen, so that the sum may overflow. */
+/* Returns a + b, or INT64_MAX if the sum overflows. Use this for counts of records that a client or another
+ * node has supplied, because such counts may be arbitrarily large. */
 static inline int64_t count_add(int64_t a, int64_t b)
 {
     return __builtin_add_overflow(a, b, &a) ? INT64_MAX : a;
 }
 
-/* Rounds up. 0: the sizes are unknown. */
+/* Returns how full a disk is, in percent, rounded up. Returns 0 if the sizes are unknown. */
 static inline int disk_percent_used(int64_t total, int64_t usable)
 {
     return total > 0 && usable >= 0 && usable <= total ? 100 - (int)(100.0 * (double)usable / (double)total)
                                                        : 0;
 }
 
-/* The bits of NodeStatus's LimitsReached: limits that a node has reached in the last LIMITS_RECENT_MINUTES. */
+/* The field LimitsReached of a NodeStatus response reports the limits that the node has reached within this
+ * many minutes. Its bits are those of enum node_limit. */
 enum { LIMITS_RECENT_MINUTES = 5 };
 
 enum node_limit {
     LIMIT_REQUEST_MEMORY = 1, /* a request had to wait for memory */
     LIMIT_REQUEST_SIZE = 2,   /* a request was too large */
-    LIMIT_GROUPS = 4,         /* this and the next two: broker/node/state_memory.h */
+    /* The memory for groups has reached its limit. The next two bits say the same for transactions and for
+     * metadata. See broker/node/state_memory.h. */
+    LIMIT_GROUPS = 4,
     LIMIT_TRANSACTIONS = 8,
     LIMIT_METADATA = 16,
     LIMIT_SCHEMAS = 32

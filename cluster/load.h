@@ -1,16 +1,21 @@
-/* Adds up who causes the load, for `weir top`: a broker over its loops, and the command over the brokers. Pure.
+/* Sums up which clients, users, topics and partitions cause a cluster's load, for `weir top`. A broker uses
+ * this to add up the numbers of its event loops, and the command uses it to add up the numbers of all
+ * brokers. It does no I/O.
  *
- * A *row* has the load of one client, user, topic or partition. Which of the four is the row's *view*.
+ * A "row" has the load of one client, user, topic or partition. The row's "view" says which of the four the
+ * row is about.
  *
  * Memory: the rows and their names are copied into the arena. */
 #pragma once
 #include "base/containers/map.h"
 #include "proto/schema/NodeLoad.h"
 
-/* NodeLoad has these numbers. */
+/* What a row of load is about. The API NodeLoad uses these numbers. */
 enum load_view { LOAD_CLIENTS, LOAD_USERS, LOAD_TOPICS, LOAD_PARTITIONS, LOAD_VIEWS };
 enum load_order {
-    LOAD_BY_BYTES, /* in both directions. A request counts as LOAD_REQUEST_BYTES more, so that a flood of small ones shows too */
+    /* Sorts by the bytes in both directions. Each request counts as LOAD_REQUEST_BYTES extra bytes, so that a
+     * flood of small requests also ranks high. */
+    LOAD_BY_BYTES,
     LOAD_BY_BYTES_IN,
     LOAD_BY_BYTES_OUT,
     LOAD_BY_REQUESTS,
@@ -34,11 +39,15 @@ struct load_rows {
 };
 
 void load_sum_init(struct load_sum *s, struct arena *a, uint64_t seed);
-void load_sum_drop(struct load_sum *s); /* the rows stay in the arena */
-/* Rates add up. A client is as throttled as on the broker that throttles it most. A rate that is negative or no number counts as 0. */
+/* Frees the sum's own memory. The rows stay valid, because they are in the arena. */
+void load_sum_drop(struct load_sum *s);
+/* Adds a row to the sum for the same client, user, topic or partition. Rates are added up, and a rate that is
+ * negative or NaN counts as 0. Throttling isn't added up: a client gets the value of the broker that
+ * throttles it most. */
 void load_sum_add(struct load_sum *s, const load_row *row);
-/* Adds a client to its user too, and a partition to its topic. */
+/* Like load_sum_add(), but also adds a client's load to its user's row, and a partition's load to its topic's
+ * row. */
 void load_sum_add_with_parent(struct load_sum *s, const load_row *row);
-/* Returns at most `limit` rows of the view, the busiest first. */
+/* Returns at most `limit` rows of the kind `view`, sorted by `order` with the busiest first. */
 struct load_rows load_sum_busiest(const struct load_sum *s, enum load_view view, enum load_order order,
                                   int limit);

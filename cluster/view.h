@@ -1,9 +1,11 @@
-/* The state of a cluster at one moment: controllers, brokers with their log directories, partitions with their replicas, and moves
- * in progress. Tools read it by requests (tools/client/view_reader.h); the status page builds it from the metadata (page_view.h).
+/* A "view" is the state of a cluster at one moment: the controllers, the brokers with their log directories,
+ * the partitions with their replicas, and the reassignments in progress. The diagnosis, the planner and the
+ * rolling restart all work from a view. The command-line tools fill a view by sending requests
+ * (tools/client/view_reader.h). The status page builds a view from the node's metadata (page_view.h).
  *
  * Loop:   any.
- * Memory: from the arena of the reader.
- * Always: brokers are sorted by id, partitions by topic and number. */
+ * Memory: a view is allocated from the arena of the code that fills it.
+ * Always: the brokers are sorted by id, and the partitions by topic and partition number. */
 #pragma once
 #include "base/containers/vector.h"
 #include "metadata/program.h"
@@ -21,7 +23,7 @@ struct NodeStatusResponse_StateUse;
 struct view_dir {
     struct slice path;
     int16_t error;
-    int64_t total, usable; /* bytes of the disk; -1: unknown */
+    int64_t total, usable; /* the disk's total and free bytes, or -1 if they are unknown */
     bool cordoned;
 };
 
@@ -34,49 +36,81 @@ struct view_broker {
     int32_t id;
     struct slice host;
     int32_t port;
-    int64_t epoch;             /* of its registration; -1: unknown, because only weir reports it */
-    struct slice rack;         /* null: none */
-    bool fenced;               /* registered, but not serving clients */
-    bool silent;               /* it didn't respond to the request for its log directories */
-    bool controller_only;      /* it is no broker; only the status page lists such nodes */
-    enum node_program program; /* unknown if it is fenced, or didn't respond */
-    /* The replication throttles set on this broker, as names for --delete-config. NULL: there are none, or they weren't read. */
+    /* The broker epoch of the registration. -1 if it is unknown, as with Apache Kafka, which doesn't report
+     * it. */
+    int64_t epoch;
+    struct slice rack; /* a null slice if the broker has no rack */
+    bool fenced;       /* the broker is registered, but doesn't serve clients */
+    bool silent;       /* the broker didn't respond to the request for its log directories */
+    /* The node is a controller and no broker. Only the status page lists such nodes. */
+    bool controller_only;
+    /* Whether the broker runs weir or Kafka. Unknown if the broker is fenced, or didn't respond. */
+    enum node_program program;
+    /* The names of the replication throttles that are set on this broker, in the form for --delete-config.
+     * NULL if there are none, or they weren't read. */
     const char *throttles;
     struct view_dir *dirs;
     int n_dirs;
-    /* The rest is from view_add_status(). */
-    struct slice version;                     /* of weir; null: unknown, or it runs Kafka */
-    int unknown_partitions, stray_partitions; /* directories on its disks that nothing serves */
-    int32_t limits_reached;                   /* bits of enum node_limit */
+
+    /* view_add_status() fills in the remaining fields, from the broker's NodeStatus response. */
+
+    /* The broker's version of weir. Null if that is unknown, or the broker runs Kafka. */
+    struct slice version;
+    /* The numbers of partition directories on the broker's disks that aren't in use: directories of
+     * partitions that the metadata doesn't know, and directories whose names end in -stray. */
+    int unknown_partitions, stray_partitions;
+    /* The limits that the broker has reached recently, as bits of enum node_limit. */
+    int32_t limits_reached;
     const struct NodeStatusResponse_StateUse *state;
     int n_state;
-    const struct NodeStatusResponse_BucketStatus *bucket; /* NULL: it hasn't reported */
+    /* The broker's report about the S3 bucket, or NULL if the broker hasn't reported. */
+    const struct NodeStatusResponse_BucketStatus *bucket;
     bool lacks_bucket;
-    int restoring_topics; /* that have restore.point */
+    /* The number of topics that are being restored from a backup, which are those with the setting
+     * restore.point. */
+    int restoring_topics;
     struct slice first_restoring_topic;
-    int32_t purges_awaiting_backup, purges_awaiting_followers, awaited_follower; /* as in NodeStatus */
+    /* In how many partitions that this broker leads compaction can't remove tombstones yet, because the
+     * backup or a follower has yet to copy them. `awaited_follower` is the id of one such follower. */
+    int32_t purges_awaiting_backup, purges_awaiting_followers, awaited_follower;
     struct view_names full_dirs, hanging_dirs, late_threads;
     struct ids unreachable_leaders;
-    bool omits_logs; /* its status has no room for all logs without a leader */
-    struct view_names committed_set_aside, offline_replicas; /* partitions */
+    /* True if the broker has more logs of leaderless partitions than its status can list, so that some may be
+     * missing. */
+    bool omits_logs;
+    /* Two lists of partitions. For the first, the broker has truncated committed records and saved them in a
+     * file (log/set_aside.h). For the second, the broker's replica is offline. */
+    struct view_names committed_set_aside, offline_replicas;
     bool metadata_damaged, unconfirmed_set_aside;
     int unverified_replicas;
-    int replicas_in_repair;   /* those that aren't marked in their partitions */
-    const char *status_error; /* why it has refused to report; NULL: it hasn't */
+    /* The number of the broker's replicas in repair that aren't marked individually with
+     * view_replica.in_repair. */
+    int replicas_in_repair;
+    /* The reason why the broker has refused to report its status, or NULL if it hasn't refused. */
+    const char *status_error;
 };
 
 struct view_replica {
     int32_t broker;
     bool in_sync, adding, removing;
-    bool eligible;  /* its partition has no leader, and it had all records; only view_read_all() reads this */
-    bool in_repair; /* it is damaged, and is being repaired or waits for another replica */
-    int64_t size;   /* bytes on its disk; -1: unknown */
-    struct slice dir;  /* null: unknown */
-    struct slice next; /* the directory that it is moving to; null: none */
-    const char *holds; /* its log in words, if its partition has no leader. NULL: unknown */
+    /* True if the partition has no leader, and this replica is an eligible leader replica, which had all
+     * committed records. Only view_read_all() fills this in. */
+    bool eligible;
+    /* True if the replica is damaged, and is being repaired or waits for another replica to repair from. */
+    bool in_repair;
+    int64_t size;     /* the replica's bytes on the disk, or -1 if that is unknown */
+    struct slice dir; /* the replica's log directory, or a null slice if that is unknown */
+    /* The log directory to which the replica is moving, or a null slice if it isn't moving. */
+    struct slice next;
+    /* If the partition has no leader, describes which offsets this replica has, for a message. NULL if that
+     * is unknown. */
+    const char *holds;
 };
 
-/* As struct traffic in broker/data/replica/traffic_meter.h, from the replica that has measured for the longest time. */
+/* A struct view_traffic has a partition's produced bytes per second and its growth, as struct traffic in
+ * broker/data/replica/traffic_meter.h defines them. The numbers come from the replica that has measured for
+ * the longest time. `measured` is that time in thousandths of the measuring window, so VIEW_WHOLE_WINDOW
+ * means one whole window. */
 enum { VIEW_WHOLE_WINDOW = 1000 };
 struct view_traffic {
     int64_t bytes_per_s, growth;
@@ -86,110 +120,139 @@ struct view_traffic {
 struct view_partition {
     struct slice topic;
     int32_t id;
-    int32_t leader; /* -1: none */
+    int32_t leader; /* the leader's broker id, or -1 if there is no leader */
     struct view_replica *v;
     int n;
-    int min_isr;    /* min.insync.replicas; 0: not read */
-    bool is_tiered; /* only the balancer reads this */
+    int min_isr; /* the topic's min.insync.replicas, or 0 if that wasn't read */
+    /* True if the partition uses tiered storage. Only the balancer's view has this field filled in. */
+    bool is_tiered;
     struct view_traffic traffic;
 };
 
-/* Records that no replica has. */
+/* A range of a partition's offsets whose records are lost, because no replica has them. */
 struct view_loss {
     struct slice topic;
     int32_t partition;
     int64_t first, last;
 };
 
-/* A consumer group that falls further behind (lag_watch.h). */
+/* A consumer group whose lag keeps growing (lag_watch.h). */
 struct view_lagging_group {
     struct slice id;
     int64_t lag;
 };
 
-/* A group that keeps rebalancing, or is about to lose records to retention. */
+/* A consumer group that keeps rebalancing, or is about to lose unread records to retention. */
 struct view_troubled_group {
     struct slice id;
-    struct slice rebalance_reason; /* empty: it doesn't keep rebalancing */
-    int retention_used;            /* in thousandths, or RETENTION_EXCEEDED; 0: no record is in danger */
+    struct slice rebalance_reason; /* why the group rebalances, or empty if it doesn't keep rebalancing */
+    /* How much of the retention the group's lag has used up, in thousandths. RETENTION_EXCEEDED if the group
+     * has already lost records, and 0 if no record is in danger. */
+    int retention_used;
 };
 
-/* What all brokers together say about a share group. */
+/* A struct view_share_group sums up what all brokers report about one share group. A view has at most this
+ * many share groups. */
 enum { VIEW_SHARE_GROUPS_MAX = 10000 };
 struct view_share_group {
     struct slice id;
-    int64_t lag; /* -1: unknown */
+    int64_t lag; /* -1 if the lag is unknown */
     bool falls_behind;
-    int64_t redelivered, rejected, exhausted; /* see share_counts.h */
-    int64_t stuck;                            /* dead letters that can't be written */
+    /* Counts of records that were delivered again, that consumers rejected, and that were given up at the
+     * delivery limit. See share_counts.h. */
+    int64_t redelivered, rejected, exhausted;
+    /* The number of records that can't be written to the dead-letter topic. */
+    int64_t stuck;
     struct slice stuck_reason;
 };
 
-/* A persistent query of `weir sql` that should run, and doesn't. */
+/* A persistent query of `weir sql` that should be running, but isn't. */
 struct view_stopped_query {
     struct slice id;
-    const char *error; /* NULL: no process tries to run it */
+    const char *error; /* The query's error, or NULL if no process tries to run the query. */
 };
 
 struct view_voter {
     int32_t id;
-    struct slice host; /* null: unknown */
+    struct slice host; /* a null slice if the host is unknown */
     uint16_t port;
-    int64_t caught_up_ms; /* when it was last caught up, by the active controller's clock; -1: never */
+    /* When the voter last had the whole metadata log, by the active controller's clock. -1 if it never
+     * had. */
+    int64_t caught_up_ms;
 };
 
 struct view {
     struct slice cluster_id;
-    int32_t controller; /* the id of the active controller; -1: none, or not read */
+    int32_t controller; /* The id of the active controller. -1 if there is none, or it wasn't read. */
     int64_t now_ms;     /* the current time by the active controller's clock */
-    /* All voters of a quorum run the same program. Tools learn it from a voter that is a broker too, or from a broker of weir's. */
+    /* Whether the controllers run weir or Kafka. All voters of a quorum run the same program. The tools learn
+     * this from a voter that is also a broker, or from any broker that runs weir. */
     enum node_program controllers_program;
     struct view_voter *voters;
     int n_voters;
-    int expected_voters; /* the most that a node expects; 0: unknown */
+    /* How many voters the quorum should have: the highest number that any node expects. 0 if that is
+     * unknown. */
+    int expected_voters;
     struct view_broker *brokers;
     int n_brokers;
     struct view_partition *partitions;
     int n_partitions;
-    const struct BalancerStatus *balancer; /* NULL: not read, or the controllers have none */
-    int moving;                            /* partitions that are being reassigned */
-    bool forbidden;         /* the user may not describe the cluster, so most of the view is missing */
-    int unlisted_replicas;  /* on disks, of partitions that the view lacks: they are new, deleted or hidden */
-    bool has_hidden_topics; /* the user may not describe the topic of such a replica */
-    VECTOR(struct view_loss) lost; /* these four are empty if not requested */
+    /* The balancer's status. NULL if it wasn't read, or the controllers have no balancer. */
+    const struct BalancerStatus *balancer;
+    int moving; /* the number of partitions that are being reassigned */
+    /* True if the user lacks the permission to describe the cluster, so that most of the view is missing. */
+    bool forbidden;
+    /* The number of replicas on the brokers' disks whose partitions the view lacks. Those partitions are new,
+     * deleted, or hidden from the user. */
+    int unlisted_replicas;
+    /* True if a replica on a broker's disk belongs to a topic that the user may not describe. */
+    bool has_hidden_topics;
+    /* This list and the next three are empty unless they were requested when the view was read. */
+    VECTOR(struct view_loss) lost;
     VECTOR(struct view_lagging_group) lagging;
     VECTOR(struct view_troubled_group) troubled;
-    VECTOR(struct view_share_group) share_groups; /* sorted by id */
+    VECTOR(struct view_share_group) share_groups; /* sorted by group id */
     VECTOR(struct view_stopped_query) stopped_queries;
 };
 
-void view_sort(struct view *v);                                          /* its brokers and partitions */
-const struct view_broker *view_broker(const struct view *v, int32_t id); /* NULL: there is none */
+/* Sorts the view's brokers and partitions. */
+void view_sort(struct view *v);
+/* Returns the broker with this id, or NULL if the view has no such broker. */
+const struct view_broker *view_broker(const struct view *v, int32_t id);
 const struct view_voter *view_voter(const struct view *v, int32_t id);
 struct view_partition *view_partition(const struct view *v, struct slice topic, int32_t id);
-/* The bytes of its largest replica; 0: unknown. */
+/* Returns the bytes of the partition's largest replica, or 0 if the sizes are unknown. */
 int64_t view_partition_size(const struct view_partition *p);
 const struct view_replica *view_replica(const struct view_partition *p, int32_t broker);
-/* True if that broker reports an error in the replica's files. It needs view_add_status(). */
+/* Returns true if `broker` reports an error in the files of its replica of the partition. That is known only
+ * after view_add_status() for the broker. */
 bool view_replica_is_offline(const struct view *v, const struct view_partition *p, int32_t broker);
-/* Its replicas, without those that a move is adding. */
+/* Counts the partition's replicas, without the replicas that a reassignment is still adding. */
 int view_count_settled(const struct view_partition *p);
-int view_count_in_sync(const struct view_partition *p);                /* the size of its ISR */
-static inline int view_needed_replicas(const struct view_partition *p) /* for a write with acks=all */
+/* Returns the size of the partition's ISR. */
+int view_count_in_sync(const struct view_partition *p);
+/* Returns how many in-sync replicas the partition needs for a write with acks=all. */
+static inline int view_needed_replicas(const struct view_partition *p)
 {
     return p->min_isr > 1 ? p->min_isr : 1;
 }
-/* A rack that has so many of the partition's replicas that fewer than min.insync.replicas would be left without it. Null: there is none,
- * or the partition doesn't survive the loss of a single broker either. */
+/* Returns a rack whose loss would leave the partition with fewer than min.insync.replicas replicas. Returns a
+ * null slice if there is no such rack, or if the partition wouldn't survive the loss of a single broker
+ * either. */
 struct slice view_partition_vital_rack(const struct view *v, const struct view_partition *p);
-struct slice view_quorum_vital_rack(const struct view *v); /* likewise, for a majority of the voters */
+/* Returns a rack whose loss would leave the quorum without a majority of its voters. Returns a null slice if
+ * there is no such rack, or if the quorum wouldn't survive the loss of a single voter either. */
+struct slice view_quorum_vital_rack(const struct view *v);
 int view_count_racks(const struct view *v);
 int view_count_topics(const struct view *v);
-/* Adds a broker's directories, and the sizes and the traffic of its replicas. The view points into `out` afterwards. NULL: the broker is silent. */
+/* Adds a broker's DescribeLogDirs response to the view: the broker's directories, and the sizes and the
+ * traffic of its replicas. The view points into `out` afterwards. Pass NULL as `out` if the broker didn't
+ * respond. */
 void view_add_dirs(struct arena *a, struct view *v, struct view_broker *b,
                    const struct DescribeLogDirsResponse *out);
-/* Adds what a node has reported about itself. The view points into `status` afterwards. */
+/* Adds what a node has reported about itself to the view. The view points into `status` afterwards. */
 void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
                      const struct NodeStatusResponse *status);
-/* The report of the broker that writes the restore points. NULL: none does. */
+/* Returns the bucket status of the broker that writes the backup's restore points, or NULL if no broker
+ * writes them. */
 const struct NodeStatusResponse_BucketStatus *view_backup(const struct view *v);

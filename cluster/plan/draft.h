@@ -1,89 +1,116 @@
-/* The planner's copy of an assignment. Each goal changes the draft in turn, the most urgent one first. plan.c returns the result, and
- * balance.c the first changes. README.md has the rules.
+/* The private structs of the planner, which decides where replicas should move. The "draft" is the planner's
+ * working copy of the cluster's replica assignment. A "goal" is one aim of the planner, such as emptying a
+ * broker or evening out the traffic. Each goal changes the draft in turn, the most urgent goal first. plan.c
+ * returns the whole result, and balance.c only the first changes. README.md lists the goals and their rules.
+ *
+ * In these structs, a "candidate" is a broker, and a "planned" is a partition. A "measure" is one kind of
+ * load, such as bytes. A "gap" is the difference in a measure between two brokers.
  *
  * Loop:   any.
- * Memory: from the draft's arena.
- * Always: 1. a move in progress counts as finished
- *         2. sizes are limited, so that eight times their sum doesn't overflow
- *         3. no move counts on space that another move has yet to free */
+ * Memory: everything is allocated from the draft's arena.
+ *
+ * 1. The draft treats a reassignment that is in progress as if it had finished.
+ * 2. Sizes are capped, so that eight times their sum doesn't overflow.
+ * 3. No move relies on disk space that another move has yet to free. */
 #pragma once
 #include "base/crowded_disk.h"
 #include "cluster/balance.h"
 
-/* How full a move may make a disk, in percent. The gaps keep one goal from undoing the work of another. */
+/* How full a move may make the target's disk, in percent, depending on the move's purpose. The limits are
+ * some way apart, so that one goal of the planner doesn't undo the work of another goal. */
 enum fill_limit {
     FILL_TO_SHARE = 75,
     FILL_TO_MEND = CROWDED_DISK_PERCENT,
-    /* The most at which `weir status` doesn't warn. With this limit or a lower one, a day's growth must stay below this one too. */
+    /* The highest level at which `weir status` doesn't warn. If a move has this limit or a lower limit, the
+     * disk must also stay within this level after a day's growth of its logs. */
     FILL_TO_ALARM = 84,
     FILL_ON_REQUEST = 90 /* only for moves that the operator has asked for */
 };
 
-/* A file system. It may have several log directories, also of several brokers. */
+/* A file system. It may hold several log directories, even those of several brokers on one host. */
 struct disk {
     int64_t total, used;
-    int64_t logs;               /* the part of `used` that replicas explain */
-    int64_t incoming, outgoing; /* bytes that are yet to move */
-    int64_t growth; /* in the last day, of the replicas that it has or will get; may be negative */
+    int64_t logs;               /* the part of `used` that the known replicas take */
+    int64_t incoming, outgoing; /* the bytes that running and planned moves have yet to add and to remove */
+    /* By how many bytes the replicas that the disk has or will get have grown in the last day. May be
+     * negative. */
+    int64_t growth;
 };
 
 enum measure {
-    BYTES, /* the sum of the partitions' weights */
+    BYTES, /* The bytes of a broker's replicas, as the sum of their planned.weight. */
     REPLICAS,
-    RECEIVED, /* bytes a second, from producers and from leaders */
-    TRAFFIC,  /* those, and what the broker sends as a leader */
+    RECEIVED, /* the bytes per second that a broker receives, from producers and from leaders */
+    TRAFFIC,  /* The bytes per second that a broker receives, plus those that it sends as a leader. */
     MEASURES
 };
 
-/* A broker. */
+/* A broker as the planner sees it, with its load in the draft. */
 struct candidate {
     const struct view_broker *broker;
     int index;
-    int rack;       /* a broker without broker.rack counts as a rack of its own. -1: it isn't registered */
-    bool is_up;     /* unfenced, and it has responded */
-    bool is_usable; /* it may get replicas and leaders */
+    /* The index of the broker's rack. A broker without broker.rack counts as a rack of its own. -1 if the
+     * broker isn't registered. */
+    int rack;
+    bool is_up;     /* the broker is unfenced, and has responded */
+    bool is_usable; /* the broker may get replicas and leaderships */
     bool leaves, is_gone;
-    bool is_held;              /* an operator has relieved it recently */
-    bool is_irreplaceable;     /* it is gone, and the other disks lack the room for some of its replicas */
-    bool has_replicas;         /* also if they are all moving away */
-    bool keeps_replicas;       /* for now, even if it should be emptied */
-    bool has_given, has_taken; /* a replica, in this draft */
-    bool lacks_room;           /* for a replica of its share */
-    bool is_preferred;         /* it is in the rack that should have the leaders */
+    bool is_held; /* an operator has recently moved load off the broker */
+    /* True if the broker has long been down, and the other brokers' disks lack the room for some of its
+     * replicas. */
+    bool is_irreplaceable;
+    bool has_replicas; /* true if the broker has replicas, even if all of them are moving away */
+    /* True if no replica may move off the broker for now, even if the broker should be emptied. */
+    bool keeps_replicas;
+    /* Whether the draft has moved a replica off this broker, and whether it has moved a replica onto it. */
+    bool has_given, has_taken;
+    /* True if a move to even out the load was ruled out because this broker's disks lack the room. */
+    bool lacks_room;
+    bool is_preferred; /* the broker is in the rack that should have the leaders */
     int64_t load[MEASURES];
-    int64_t first_load[MEASURES]; /* before the draft's moves */
+    int64_t first_load[MEASURES]; /* the broker's load before the draft's moves */
     int leaders;
-    int copies;       /* in progress, which it sends or receives */
-    int64_t incoming; /* bytes that it has yet to receive */
+    int copies;       /* how many running copies of replicas the broker sends or receives */
+    int64_t incoming; /* the bytes of replicas that the broker has yet to receive */
     int n_dirs;
-    struct disk **disk_of_dir;        /* NULL for a directory of unknown size */
-    VECTOR(struct disk *) open_disks; /* of the directories in which it may put a new replica */
+    /* The disk of each log directory; NULL for a directory of unknown size. */
+    struct disk **disk_of_dir;
+    /* The disks of the log directories in which the broker may put a new replica. */
+    VECTOR(struct disk *) open_disks;
 };
 
 struct planned_replica {
     struct candidate *on;
-    const struct view_replica *seen; /* NULL: the draft has put it there */
+    /* The replica as the cluster has reported it. NULL if the replica doesn't exist yet, because the draft
+     * has placed it on this broker. */
+    const struct view_replica *seen;
 };
 
-/* All topics with a single partition count as one topic, so that they are spread like the partitions of one. */
+/* A topic as the planner sees it. All topics with a single partition together count as one topic, so that
+ * they are spread over the brokers like the partitions of one topic. */
 struct planned_topic {
     VECTOR(struct planned *) parts;
     int n_replicas;
-    int *replicas_on; /* see draft_topic_counts() */
-    bool is_copied;   /* the draft moves one of its replicas */
+    /* The number of the topic's replicas on each broker. draft_topic_counts() computes it on demand. */
+    int *replicas_on;
+    bool is_copied; /* true if the draft moves one of the topic's replicas */
 };
 
-/* Which goals may change a partition. */
+/* Which of the planner's goals may change a partition. Each value also allows the goals of the earlier
+ * values. "Emptying" moves replicas off brokers that are leaving or have long been down. "Mending" spreads
+ * replicas over racks, and relieves full disks. */
 enum freedom { FOR_NO_GOAL, FOR_EMPTYING, FOR_MENDING, FOR_ALL_GOALS };
 
-/* A partition. */
+/* A partition as the planner sees it, with its replicas in the draft. */
 struct planned {
     const struct view_partition *seen;
     struct planned_topic *topic;
-    struct planned_replica *v; /* the preferred leader first */
+    struct planned_replica *v; /* the replicas, with the preferred leader first */
     int64_t size;
-    int64_t weight;  /* its size, or 0 if that is negligible or a move would shrink it */
-    int64_t traffic; /* bytes a second from its producers */
+    /* The bytes with which each replica counts in its broker's load. That is the partition's size, or 0 if
+     * the size is negligible, or if a move would shrink it because the partition is tiered. */
+    int64_t weight;
+    int64_t traffic; /* the bytes per second that producers write to the partition */
     int64_t growth;
     int n;
     enum freedom freedom;
@@ -92,75 +119,103 @@ struct planned {
 
 struct planned_move {
     struct planned *part;
-    struct candidate *sender, *from, *to; /* the leader sends the copy */
-    int at;                               /* the index of the replica */
+    /* The replica moves from `from` to `to`. `sender` is the partition's leader, which sends the copy. */
+    struct candidate *sender, *from, *to;
+    int at; /* the index of the moving replica in part->v */
     enum balance_reason reason;
-    bool is_ready; /* it is right even if the moves before it never happen */
+    /* True if the move can start now, because it is right even if the draft's earlier moves never happen. */
+    bool is_ready;
 };
 
 struct draft {
     struct arena *a;
     const struct view *view;
-    struct candidate *candidates; /* as in the view. One more stands for all brokers that aren't registered */
-    struct planned *parts;        /* as in the view */
-    struct planned **by_size;     /* roughly sorted, the largest first */
+    /* The brokers, in the same order as in the view. One extra element at the end stands for all brokers that
+     * aren't registered. */
+    struct candidate *candidates;
+    struct planned *parts;    /* the partitions, in the same order as in the view */
+    struct planned **by_size; /* the partitions, roughly sorted by size, the largest first */
     int n_candidates, n_usable, n_parts, n_racks;
     VECTOR(struct planned_topic *) topics;
     VECTOR(struct planned_move) moves;
     int64_t size_max;
     int64_t negligible_size;
-    int64_t mean[MEASURES]; /* of the usable brokers, if they had everything; at least 1 */
-    bool may_lose_racks;    /* to empty a broker */
-    int fewer_racks;        /* how often that has happened */
-    const char *obstacle;   /* the first thing that a goal couldn't do */
+    /* For each measure, the mean load that a usable broker would have if the usable brokers had all replicas.
+     * At least 1. */
+    int64_t mean[MEASURES];
+    bool may_lose_racks;  /* True if a move that empties a broker may leave a partition in fewer racks. */
+    int fewer_racks;      /* how many moves have left a partition in fewer racks */
+    const char *obstacle; /* A message about the first thing that the planner couldn't do, or NULL. */
 };
 
-enum { NEGLIGIBLE_BYTES_PER_S = 500000 }; /* a gap in traffic that no broker would notice */
+/* A difference in traffic between two brokers that is too small to matter, in bytes per second. */
+enum { NEGLIGIBLE_BYTES_PER_S = 500000 };
 
-/* Differences between two brokers that are no reason to move anything. */
+/* How much the loads of two brokers may differ before the planner moves anything. */
 struct tolerance {
-    int percent; /* of the mean; for traffic, twice as much */
+    /* The tolerated difference, in percent of the mean load. For traffic, twice this percentage is
+     * tolerated. */
+    int percent;
     int64_t bytes, bytes_per_s;
-    double chance[MEASURES]; /* a multiple of the variance that comes about by chance */
+    /* Tolerates differences that random placement would cause: a difference counts only if its square exceeds
+     * this multiple of the variance of such a placement. */
+    double chance[MEASURES];
 };
 
-/* For printf(). */
+/* A format and its arguments, which print a struct planned as topic-partition with printf(). */
 #define PARTITION_FORMAT  "%.*s-%d"
 #define PARTITION_ARGS(x) (int)(x)->seen->topic.len, (x)->seen->topic.p, (x)->seen->id
 
 /* ---- draft.c ---- */
 
-/* Partitions weigh nothing if they are so small that a broker's share of them is below `negligible_bytes`. */
+/* Creates a draft from the cluster's present assignment. `leaving` lists the brokers that are to be emptied.
+ * A partition's bytes are ignored if it is so small that a broker with an average number of such replicas
+ * would hold less than `negligible_bytes`. */
 struct draft draft_begin(struct arena *a, const struct view *v, struct ids leaving, int64_t negligible_bytes);
-struct candidate *draft_candidate(const struct draft *d, int32_t broker); /* never NULL */
+/* Returns the planner's struct for the broker with this id. It never returns NULL: all unregistered brokers
+ * share one struct. */
+struct candidate *draft_candidate(const struct draft *d, int32_t broker);
 int64_t draft_limit_size(const struct draft *d, int64_t reported);
-/* Its replicas on each candidate. */
+/* Returns an array with the number of the topic's replicas on each broker, indexed by candidate.index. */
 const int *draft_topic_counts(const struct draft *d, struct planned_topic *t);
 int32_t *draft_replica_ids(const struct draft *d, const struct planned *p);
 void draft_move(struct draft *d, struct planned *p, int at, struct candidate *to, enum balance_reason reason);
-void planned_count_on(const struct planned *p, struct candidate *c, int sign); /* one follower, in c's load */
-void planned_count(struct planned *p, int sign); /* adds it to its brokers' loads (1), or subtracts it (-1) */
+/* Adds one follower replica of the partition `p` to the load of the broker `c` if `sign` is 1, or subtracts
+ * it if `sign` is -1. */
+void planned_count_on(const struct planned *p, struct candidate *c, int sign);
+/* Adds the partition to the loads of all its brokers if `sign` is 1, or subtracts it if `sign` is -1. */
+void planned_count(struct planned *p, int sign);
 bool planned_is_on(const struct planned *p, const struct candidate *c);
-/* If replica `at` were on c. */
+/* Returns true if the replica at the index `at`, placed on the broker `c`, would be in a rack that none of
+ * the partition's other replicas is in. */
 bool planned_adds_rack(const struct planned *p, int at, const struct candidate *c);
-/* The bytes that its leader sends in a second: a copy for each follower, and one for the consumers. */
+/* Returns the bytes per second that the partition's leader sends: one copy of the produced bytes for each
+ * follower, and one copy for the consumers. */
 int64_t planned_sent(const struct planned *p);
-double planned_heat(const struct planned *p);           /* its traffic for each byte that a move would copy */
-bool planned_may_lead(const struct planned *p, int at); /* in place of its present leader */
+/* Returns the partition's traffic divided by the bytes that a move would copy. A high value means that a
+ * cheap move shifts much traffic. */
+double planned_heat(const struct planned *p);
+/* Returns true if the replica at the index `at` may replace the partition's present preferred leader. */
+bool planned_may_lead(const struct planned *p, int at);
 void planned_put_first(struct planned *p, int at);
 
-/* True if its leader sends at least this fraction of a broker's mean traffic, and that isn't negligible. */
+/* draft_sends_much() returns true if the partition's leader sends at least 1/`fraction` of a broker's mean
+ * traffic, and that mean isn't negligible. These constants are the values for `fraction`. */
 enum { BUSY_FRACTION = 200, IDLE_FRACTION = 2000 };
 bool draft_sends_much(const struct draft *d, const struct planned *p, int fraction);
-/* True if replica `at` could move to c without the loss of a rack, and has room there. */
+/* Returns true if the replica at the index `at` may move to the broker `c` to even out the load: the
+ * partition would lose no rack, and `c` has room for the replica. */
 bool draft_may_even_out(const struct planned *p, int at, struct candidate *c);
 int64_t draft_tolerated_gap(const struct draft *d, const struct tolerance *t, enum measure k);
-/* Keeps one goal from undoing the work of another. The *excess* of a measure is how far the gaps between brokers exceed the tolerance,
- * added up over all pairs of brokers. Each step of that measure's own goal lowers the excess. This is true if moving `amount` doesn't
- * raise it. So the goals can't take turns for ever. */
+/* Returns true if moving `amount` of the measure `k` from one broker to another doesn't make that measure
+ * more uneven. This keeps one goal of the planner from undoing the work of another. Unevenness is measured as
+ * the "excess": by how much the difference between two brokers exceeds the tolerance, summed over all pairs
+ * of brokers. Each move by the measure's own goal lowers the excess, and the moves by later goals may not
+ * raise it. So the goals can't undo each other's moves for ever. */
 bool draft_has_slack(const struct draft *d, const struct tolerance *t, const struct candidate *from,
                      const struct candidate *to, enum measure k, int64_t amount);
-/* True if the goals that come before this reason have the slack for moving a replica of p. */
+/* Returns true if moving a replica of `p` for this reason doesn't make the load more uneven for any goal of
+ * higher priority. See draft_has_slack(). */
 bool draft_spares_other_goals(const struct draft *d, const struct tolerance *t, const struct planned *p,
                               const struct candidate *from, const struct candidate *to,
                               enum balance_reason reason);
@@ -168,29 +223,42 @@ bool draft_spares_other_goals(const struct draft *d, const struct tolerance *t, 
 /* ---- disks.c ---- */
 
 void disks_find(struct draft *d);
-/* NULL: unknown, also if r is NULL. */
+/* Returns the disk that has the replica `r` on the broker `c`. Returns NULL if the disk is unknown, or if `r`
+ * is NULL. */
 struct disk *disk_of_replica(const struct candidate *c, const struct view_replica *r);
 bool disks_have_room(const struct candidate *c, const struct planned *p, enum fill_limit limit);
-/* True if c would put the replica on the disk that it comes from, and that has room while the copy lasts. `source` may be NULL. */
+/* Returns true if the broker `c` would put the moved replica on the very disk that the replica comes from
+ * (`source`), and that disk has room for both copies during the move. That happens if two brokers share a
+ * disk. `source` may be NULL. */
 bool disks_fit_in_place(const struct candidate *c, const struct disk *source, int64_t bytes);
-/* True if no disk of c would become fuller than `source` is, which may be NULL. */
+/* Returns true if a replica of `p` would make no disk of the broker `c` fuller than the disk `source`, from
+ * which the replica comes. Returns false if `source` is NULL. */
 bool disks_stay_below(const struct candidate *c, const struct disk *source, const struct planned *p);
-/* bytes: of p, that c has yet to copy. false: they stay within the limit only if the broker uses its disks evenly. */
+/* Reserves space on the disks of the broker `c` for the `bytes` of the partition `p` that `c` has yet to
+ * copy. Returns true if the broker's incoming bytes stay within `limit` whichever disk the broker chooses.
+ * Returns false if they can stay within the limit only when the broker uses its disks evenly. */
 bool disks_reserve(struct candidate *c, const struct planned *p, int64_t bytes, enum fill_limit limit);
 
 /* ---- the goals: mend.c, spread.c, traffic.c, share.c, leaders.c ---- */
 
-/* Finds another broker for a replica. If there is none, the draft gets an obstacle. */
+/* Moves the replica at the index `at` to another broker in the draft. If no broker can take the replica, the
+ * reason is noted in d->obstacle. */
 void mend_replace_replica(struct draft *d, struct planned *p, int at);
-void mend_empty_brokers(struct draft *d); /* those that leave or are gone */
+/* Moves the replicas off the brokers that are to be emptied or have long been down. */
+void mend_empty_brokers(struct draft *d);
 void mend_racks(struct draft *d);
 void mend_full_disks(struct draft *d, bool is_under_way);
 
 void spread_topics(struct draft *d, const struct tolerance *tolerance);
 
-/* The functions that change the draft return false if nothing has changed. Otherwise another call may find more. */
-bool traffic_is_known(const struct draft *d);       /* most of it is an average over a whole window */
-bool traffic_is_newly_known(const struct draft *d); /* for less than a sixth of a window */
+/* Those of the following functions that change the draft return true if they have changed something. Another
+ * call may then find further changes. */
+
+/* Returns true if most of the cluster's traffic has been measured for a whole window (balancer.window.ms, a
+ * day by default). */
+bool traffic_is_known(const struct draft *d);
+/* Returns true if traffic_is_known() has been true for less than a sixth of the measuring window. */
+bool traffic_is_newly_known(const struct draft *d);
 bool traffic_is_uneven(const struct draft *d, const struct tolerance *tolerance);
 bool traffic_move_replicas(struct draft *d, const struct tolerance *tolerance);
 bool traffic_move_leaders(struct draft *d, const struct tolerance *tolerance);
@@ -198,7 +266,10 @@ bool traffic_move_leaders(struct draft *d, const struct tolerance *tolerance);
 bool share_is_uneven(struct draft *d, const struct tolerance *tolerance);
 bool share_even_out(struct draft *d, const struct tolerance *tolerance);
 
-/* True if a broker leads far more partitions than one of its followers does, or has more traffic than is tolerated. */
+/* Returns true if some partition's leader leads far more partitions than the broker of one of the partition's
+ * followers, or exceeds that broker's traffic by more than the tolerance. */
 bool leaders_are_uneven(const struct draft *d, const struct tolerance *tolerance);
-/* By their numbers, as far as the tolerance for traffic allows. NULL: only partitions with next to no traffic change their leaders. */
+/* Evens out the number of each topic's preferred leaders on the brokers, and with `in_total` also the numbers
+ * over all topics. A leader changes only as far as `tolerance` allows for the brokers' traffic. If
+ * `tolerance` is NULL, only partitions with almost no traffic change their leaders. */
 bool leaders_even_out(struct draft *d, const struct tolerance *tolerance, bool in_total);

@@ -84,7 +84,8 @@ class Tenant:
         self._write()
         self._read()
         self._work_through_a_queue()
-        self._query()
+        if self.number % 4 == 0:  # a query costs more CPU time than all other steps together
+            self._query()
         self._look_at_the_cluster()
         self._leave()
 
@@ -103,7 +104,7 @@ class Tenant:
         """The transaction begins right after its topic was created, as in the tests of applications."""
         admin, producer = clients.admin(self), clients.producer(self, {"transactional.id": self.name})
         producer.init_transactions(LIMIT)
-        config = KINDS_OF_TOPIC[self.number // len(self.cluster.nodes) % len(KINDS_OF_TOPIC)]
+        config = {"retention.ms": "-1", **KINDS_OF_TOPIC[self.number // len(self.cluster.nodes) % len(KINDS_OF_TOPIC)]}
         admin.create_topics([NewTopic(self.name, PARTITIONS, 3, config=config)])[self.name].result()
         for end in producer.abort_transaction, producer.commit_transaction:
             producer.begin_transaction()

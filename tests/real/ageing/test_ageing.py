@@ -18,10 +18,11 @@ from real.monitored import http_get
 
 pytestmark = [pytest.mark.no_sanitizer]
 
-SECONDS_BETWEEN_TENANTS, TENANTS_AT_ONCE = 2, 8
+SECONDS_BETWEEN_TENANTS, TENANTS_AT_ONCE = 4, 8
+TENANTS_IN_COLUMN = 5 * 60 // SECONDS_BETWEEN_TENANTS
 KIB = 1024
-# By how much a figure may rise from the third quarter to the fourth. In an hour's run 450 tenants lie between the two medians, so a leak of
-# 300 bytes for each tenant fails the test, and so does a file or an object that is left behind by every tenth tenant.
+# By how much a figure may rise from the third quarter to the fourth. In an hour's run 225 tenants lie between the two medians, so a leak of
+# 600 bytes for each tenant fails the test, and so does a file or an object that is left behind by every fifth tenant.
 GROWTH_MAX = {"heap KiB": 128, "resident KiB": 1024, "descriptors": 20, "files": 40, "disk KiB": 2048, "objects": 40}
 CPU_GROWTH_MAX = 1.25  # a factor, because other work on the machine changes the CPU time
 
@@ -104,9 +105,9 @@ def test_a_cluster_levels_off_while_tenants_come_and_go(tmp_path, capsys):
             time.sleep(max(0, began + number * SECONDS_BETWEEN_TENANTS - time.monotonic()))  # the rate of the load, and no wait for an event
             lives.append(pool.submit(live_or_report, Tenant(cluster, number)))
             figures.take()
-            if number % 150 == 149:
+            if (number + 1) % TENANTS_IN_COLUMN == 0:
                 print(f"\n{number + 1} tenants have come, {sum(life.done() for life in lives)} have left; each column is 5 minutes",
-                      figures.table((number + 1) // 150), sep="\n", flush=True)
+                      figures.table((number + 1) // TENANTS_IN_COLUMN), sep="\n", flush=True)
     assert not {number: life.exception() for number, life in enumerate(lives) if life.exception()}
     cluster.command("status")
     cluster.stop()

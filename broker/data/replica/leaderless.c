@@ -32,7 +32,7 @@ static void summarize(const struct partitions *ps, const struct partition *p, st
 
     out->start = log_start(p->log);
     followed_epoch_summarize(p, out);
-    out->hw = p->rep.hw;
+    out->hw = partition_proven_hw(p);
     out->end = log_end(p->log);
     out->verified = log_is_verified(p->log);
     out->damaged = log_damage(p->log)->n > 0;

@@ -408,6 +408,13 @@ void partition_note_deleted(struct partition *p, int64_t offset)
         p->deleted_below = offset;
 }
 
+int64_t partition_proven_hw(const struct partition *p)
+{
+    const bool is_from_start = log_doubt(p->log) == DOUBT_NO_MANIFEST && p->rep.hw == p->from_disk.first;
+
+    return is_from_start ? log_start(p->log) : p->rep.hw;
+}
+
 /* The log hasn't lost any record before this offset. A start that has changed since the load was set on purpose. */
 static int64_t explained_start(const struct partition *p)
 {

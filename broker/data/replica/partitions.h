@@ -119,6 +119,11 @@ int64_t partition_confirmed_start(const struct partition *p);
 /* Returns true while the log may have lost its first segments, which another replica may still have. Until
  * that is settled, no reader may skip ahead to the log's start. */
 bool partition_start_is_unconfirmed(const struct partition *p);
+/* Returns the offset below which records are known to be committed. That is the high watermark, with one
+ * exception. Loading a log raises the high watermark to the log's start. If the start then turns out to come
+ * from lost files, that high watermark proves nothing. For example, a leader without a manifest has only the
+ * uncommitted offset 285 left, and its follower ends at 284. Then offset 284 may be uncommitted too. */
+int64_t partition_proven_hw(const struct partition *p);
 /* Returns true if this leader may tell a client that the partition ends before `offset`. For that, the
  * followers must first confirm that this broker still leads (replication_confirm_end()). If it returns false,
  * the waiting fetches are woken when the confirmation has come. */

@@ -408,7 +408,9 @@ bool partition_may_hand_over_to(const struct partitions *ps, const struct partit
 
 void partition_blocks_follower(struct partitions *ps, struct partition *p, int32_t follower, int64_t offset)
 {
-    if (!p->damaged || offset < p->rep.hw)
+    if (!p->damaged)
+        return;
+    if (offset < (p->damaged->state == REPAIR_IMPOSSIBLE ? partition_proven_hw(p) : p->rep.hw))
         return;
     if (is_reelected(p->damaged) && partitions_now_ms(ps) - p->damaged->deposed_ms < REELECTED_MS &&
         !partition_may_hand_over_to(ps, p, follower))

@@ -356,6 +356,40 @@ TEST(unverified_logs, nobody_takes_a_start_that_is_not_confirmed)
     three_nodes_drop(&w);
 }
 
+/* A leader has appended two records while its only follower was down. Then its disk loses all but the last of them, so its log is the
+ * longest and begins after the follower's end. The lost record wasn't committed, so the follower takes over without an operator. */
+TEST(unverified_logs, a_start_from_lost_files_proves_no_commit)
+{
+    struct three_nodes w;
+    struct uuid topic;
+    int64_t committed_bytes;
+
+    three_nodes_init(&w, 1);
+    topic = three_nodes_topic(&w, 1, 2, "min.insync.replicas", "2");
+    three_nodes_set(&w, "message.timestamp.type", "LogAppendTime");
+    three_nodes_set(&w, "segment.ms", "1000");
+    for (int i = 0; i < SEGMENTS; i++) {
+        if (i == 2)
+            three_nodes_stop(&w, 1);
+        three_nodes_produce(&w, 0, topic, 0, 1);
+        three_nodes_run(&w, 2000);
+    }
+    three_nodes_stop(&w, 0);
+    committed_bytes = stored_bytes(&w, 1);
+    for (int base = 0; base < SEGMENTS - 1; base++)
+        remove_segment(&w, 0, base);
+    three_nodes_remove_files(&w, 0, "checkpoint");
+    start_unverified(&w, 0);
+    weir_node_start(w.v[1]);
+    settle(&w);
+    settle(&w);
+    for (int i = 0; i < 2; i++) {
+        CHECK(is_verified(&w, i));
+        CHECK_EQ(stored_bytes(&w, i), committed_bytes);
+    }
+    three_nodes_drop(&w);
+}
+
 /* Retention has gone further on the leader than on its follower. The expired records aren't copied back. */
 TEST(unverified_logs, retention_explains_a_later_start)
 {

@@ -21,7 +21,7 @@
 struct pack_writer;
 
 struct batch_export {
-    /* The caller sets the fields from here to `done`, and zeroes the others before the first
+    /* The caller sets the fields from `owner` to `done`, and zeroes all other fields before the first
      * export_start(). */
     struct serving_loop *owner;
     struct partition_id id;
@@ -32,15 +32,19 @@ struct batch_export {
     int64_t end; /* the offset at which the export ends; it must not be inside a batch */
     /* The export stops when it has taken this many bytes, but takes at least one batch. */
     size_t max_bytes;
-    bool takes_one_step; /* if true, the export stops after the first step that has found a batch */
+    /* If true, the export stops after the first read of the log (one step) that has found a batch. */
+    bool takes_one_step;
     /* Set this if the caller knows the checksum of the right batches, and so can check the result itself.
-     * Then any replica's log may be exported, even an unverified log: rules 2 and 3 don't apply. */
+     * Then any replica's log may be exported, even an unverified log, and gaps between offsets are skipped
+     * without a check (rules 2 and 3 above don't apply). */
     bool has_own_checksum;
     /* Gets the aborted transactions among the exported offsets, some of them more than once. May be NULL. */
     struct aborted_list *aborted;
-    /* Gets the batches; the caller begins and ends the pack's run. If NULL, the batches are only checked. */
+    /* The writer of the bucket object (a pack) to which the exported batches are added. The caller begins and
+     * ends the run, which is this partition's sequence of batches in that object. If NULL, the batches are
+     * only checked. */
     struct pack_writer *pack;
-    /* Called in the thread pool with the batches of each step. May be NULL. */
+    /* Called in the thread pool with the batches that each read of the log has exported. May be NULL. */
     void (*each)(struct batch_export *e, struct slice batches);
     /* Called when the export has ended, and never inside export_start(). */
     void (*done)(struct batch_export *e);
@@ -64,7 +68,9 @@ struct batch_export {
     struct msg start;
     struct read_job job;
     int64_t step_end;
-    /* `survey.of` is the stretch that the step reads, even if that is too short to need a survey. */
+    /* `survey.of` is the byte range of the segment (a stretch, log/damage/stretch.h) that the current step
+     * reads. It is set even if the range is so short that it needs no survey, which is a pass that divides a
+     * long range. */
     struct survey survey;
     const struct log *log; /* the partition's log when the stretch was found; only compared, never used */
     uint32_t log_changes;

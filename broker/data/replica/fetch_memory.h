@@ -34,27 +34,29 @@ struct fetch_pool {
 };
 
 struct fetch_buffer {
-    /* The stream passes this to its calls, as the memory for their responses. */
+    /* The memory for a leader's Fetch response. The fetcher passes this field to each Fetch that it sends. */
     struct response_buffer response;
     struct fetch_pool *pool;
     /* private */
     enum { BUFFER_EMPTY, BUFFER_WAITING, BUFFER_FILLED, BUFFER_KEPT } state;
     size_t size; /* the bytes that the buffer has, or waits for */
     struct list link;
-    struct timer retry; /* set while the buffer waits for the node's reserve */
+    struct timer retry; /* runs while a very large response waits for memory from the node's reserve */
     int64_t needed_at;  /* when a response has last filled at least half of the buffer */
     /* True if other responses waited for this buffer's memory at the last fetch_buffer_must_give_way(). */
     bool blocks_others;
 };
 
 void fetch_pool_init(struct fetch_pool *pool, const struct serving_loop *owner);
-/* Returns how many bytes a Fetch request may ask or wait for, at most `bytes`. The limit is lower while
- * responses wait for the pool, so that the kernel has to hold little data for them. */
+/* Returns how many bytes a Fetch request to a leader may ask or wait for, at most `bytes`. The limit is lower
+ * while other responses wait for memory from `pool`, so that the kernel has to buffer little data for the
+ * waiting responses. */
 int32_t fetch_pool_limit(const struct fetch_pool *pool, int64_t bytes);
 
 void fetch_buffer_init(struct fetch_buffer *b, struct fetch_pool *pool);
-/* Call it when the Fetch has ended, and its response is no longer needed. The buffer may keep its memory for
- * the next response. Call fetch_buffer_drop() instead if no further response follows. */
+/* fetch_buffer_release() gives up the buffer's content when a Fetch has ended and its response is no longer
+ * needed. The buffer may keep its memory for the next response. fetch_buffer_drop() always frees the memory;
+ * call that function instead if no further response follows. */
 void fetch_buffer_release(struct fetch_buffer *b);
 void fetch_buffer_drop(struct fetch_buffer *b);
 bool fetch_buffer_is_waiting(const struct fetch_buffer *b);

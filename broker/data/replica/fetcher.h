@@ -47,17 +47,23 @@ struct fetchers;
 
 /* The state of one partition that this broker fetches from a leader. Only fetcher.c uses the fields. */
 struct following {
-    struct leader *leader;       /* NULL if this broker doesn't fetch the partition */
-    struct fetch_stream *stream; /* NULL while the partition waits for `job` or for `retry` */
-    struct list link;            /* in a list of the partition's stream */
+    struct leader *leader; /* NULL if this broker doesn't fetch the partition */
+    /* The series of Fetch requests (a stream) that fetches this partition; NULL while the partition waits for
+     * `job` or for the timer `retry`. */
+    struct fetch_stream *stream;
+    struct list link; /* in a list of the partition's stream */
     struct follower_job *job;
     struct timer retry;
-    /* The fetch offset that the partition's stream has sent last; -1 if it has sent none. */
+    /* The partition's fetch offset in the last Fetch request that named it on its current connection
+     * (stream); -1 if no such request was sent. */
     int64_t sent_offset;
     int8_t failures; /* the errors since the last good response */
-    /* True after a good response in the current stream, so that the steady stream may take the partition. */
+    /* True once the partition has had a response without an error on its current connection (stream). The
+     * partition may then move to the leader's steady stream, which has the fetch session and waits for new
+     * records. */
     bool ready;
-    /* True if the partition's last job in the thread pool took longer than a stream waits. */
+    /* True if the partition's last job in the thread pool, such as a sync, took longer than JOB_WAIT_MS. The
+     * next Fetch for the other partitions then doesn't wait for this partition's job. */
     bool slow;
 };
 

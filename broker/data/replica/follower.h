@@ -47,8 +47,8 @@ int32_t follower_last_epoch(const struct partition *p);
 int64_t follower_start(const struct partition *p);
 struct follow_replica follower_describe(const struct partitions *ps, const struct partition *p);
 /* Returns the offset up to which all replicas and the backup have copied this compacted log, as the leader
- * has reported it (partition_copied_below()). Returns INT64_MAX if the leader runs Kafka or weir 0.3.0, whose
- * compaction doesn't wait for copies. */
+ * has reported it (partition_copied_below()). Compaction delays the removal of tombstones from that offset
+ * on. Returns INT64_MAX if the leader runs Kafka or weir 0.3.0, whose compaction doesn't wait for copies. */
 int64_t follower_copied_below(const struct partition *p);
 /* Returns false if the leader's last response showed that this replica has all committed records. */
 bool follower_lags(const struct partition *p);
@@ -56,16 +56,18 @@ bool follower_lags(const struct partition *p);
  * log. */
 bool follower_agrees_with_leader(const struct partition *p);
 
-/* Applies the leader's response to a Fetch from follower_fetch_offset(). If a step has to wait, for example
- * for the disk, stops there and describes that step in `work`. */
+/* Applies the leader's Fetch response `in` to the follower's log: appends or truncates, and updates the high
+ * watermark. The Fetch must have asked for the offset follower_fetch_offset(). If a step has to wait, for
+ * example for the disk, the function stops there and describes that step in `work`. */
 enum err follower_apply(struct partitions *ps, struct partition *p,
                         const struct FetchResponse_PartitionData *in, struct follower_work *work);
-/* Starts the work that follower_apply() has described, and completes `call` when it has ended. `work` must
- * stay valid until then. */
+/* Starts the slow step, such as a sync or a truncation, that follower_apply() has described in `work`.
+ * Completes `call` when the step has ended. `work` must stay valid until then. */
 void follower_work_start(struct partitions *ps, struct partition *p, struct follower_work *work,
                          struct channel *to_leader, struct msg *call);
-/* Ends the work of follower_work_start(), and returns the work's result. Call it when that function's `call`
- * has completed, but only if the partition still exists and has the same leader epoch. */
+/* Finishes the slow step, such as a sync or a truncation, that follower_work_start() has begun, and returns
+ * the step's result. Call it when the `call` of follower_work_start() has completed, but only if the
+ * partition still exists and has the same leader epoch. */
 enum err follower_work_end(struct partitions *ps, struct partition *p, const struct follower_work *work);
 /* Returns true if the log must be synced before the partition's next fetch. */
 bool follower_must_flush(const struct partition *p);

@@ -40,8 +40,9 @@ struct leader_watch { /* only leader_watch.c uses the fields */
 void leader_watch_init(struct leader_watch *w, struct serving_loop *owner, int32_t leader);
 /* Returns true while leader_watch_check() must be called even if nothing is fetched from the leader. */
 bool leader_watch_is_active(const struct leader_watch *w);
-/* Updates the watch, and sends a probe on the channel `probes` if needed. Call it every LEADER_CHECK_MS. The
- * channel must be `transient` (channel.h), so that each probe uses a new connection. Returns true if the
- * leader responds again after it was unreachable. The caller should then close each connection that is still
- * silent, because TCP may wait a long time before it retransmits. */
+/* Decides from `progress` whether the leader is reachable, and sends a probe (an ApiVersions request) to the
+ * leader on the channel `probes` if needed. Call it every LEADER_CHECK_MS. The channel must be `transient`
+ * (channel.h), so that each probe uses a new connection. Returns true if the leader responds again after it
+ * was unreachable. The caller should then close each connection that is still silent, because TCP may wait a
+ * long time before it retransmits. */
 bool leader_watch_check(struct leader_watch *w, enum fetch_progress progress, struct channel *probes);

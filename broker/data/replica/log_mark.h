@@ -11,17 +11,19 @@ struct log_mark {
     int64_t end;   /* the high watermark */
     int64_t bytes;
     int32_t leader_epoch;
-    /* The next three counters run while the log is open, so two marks of the same leader epoch can be
-     * compared. No counter is negative. */
+    /* `compactions`, `rewrites` and `amendments` count while the log is open. So comparing two of these
+     * structs from the same leader epoch shows whether the log's segments have changed in between. No counter
+     * is negative. */
     int32_t compactions; /* compactions that have begun */
     int32_t rewrites;    /* how often compaction or a repair has replaced segments */
     int32_t amendments;  /* repairs that may have changed which records the log has */
-    bool is_trusted;     /* true if the log is verified (log/manifest.h) */
+    bool is_trusted;     /* true if a manifest proves the log to be complete (log/manifest.h) */
 };
 
 struct log_mark partition_mark(const struct partition *p);
-/* Fills `out` with the current offsets and counters of a partition that this broker leads according to `ip`.
- * A partition that has never had a record needn't be loaded for that. The errors:
+/* Fills `out` with the log's current offsets and its counters of changes, for the backup. The partition's
+ * metadata `ip` must name this broker as the leader. A partition that has never had a record needn't be
+ * loaded for that. The errors:
  * - E_LEADER_NOT_AVAILABLE: the partition is being loaded in the background.
  * - E_OFFSET_NOT_AVAILABLE: the high watermark may still be lower than the previous leader's.
  * - E_REPLICA_NOT_AVAILABLE: the log may have lost its first segments, and the other replicas haven't said
@@ -30,16 +32,17 @@ struct log_mark partition_mark(const struct partition *p);
 enum err partitions_mark(struct partitions *ps, const struct image_topic *topic,
                          const struct image_partition *ip, struct log_mark *out);
 
-/* While `is_on` is set, no retention, compaction or DeleteRecords begins on this loop. The caller must limit
- * how long that lasts. */
+/* Pauses the removal of records, so that the backup has time to copy them. While `is_on` is set, no
+ * retention, compaction or DeleteRecords begins for the partitions of the event loop `owner`. The caller must
+ * limit how long that lasts. */
 void partitions_hold_removals(struct serving_loop *owner, bool is_on);
 void partition_delay_compaction(struct partition *p, int64_t ms);
 /* Notes that the backup has the records before `end`. Compaction then no longer waits for the backup before
  * it removes tombstones and markers among these records (purge_wait.c). */
 void partition_note_backup(struct partition *p, int64_t end);
-/* Call it when the bucket lacks an object with tiered records of the partition. This replica soon checks all
- * objects whose records it still has on disk, and uploads the missing objects again. Calls that follow each
- * other closely cause only one check. */
+/* Has this replica soon check all the partition's objects in tiered storage whose records the replica still
+ * has on disk, and upload the missing objects again. Call it when the bucket lacks such an object. Calls that
+ * follow each other closely cause only one check. */
 void partition_recheck_tier(struct partition *p);
 /* Returns true if compaction may have removed a tombstone or a transaction marker at or after `offset`. */
 bool partition_may_have_purged_from(const struct partition *p, int64_t offset);

@@ -29,35 +29,39 @@ struct partition;
 
 /* ---- start and stop (partitions.c, follow_metadata.c) ---- */
 
-struct partitions *partitions_new(struct serving_loop *owner); /* owner->store must exist already. */
+/* Creates the empty set of replicas of the event loop `owner`. owner->store must exist already. */
+struct partitions *partitions_new(struct serving_loop *owner);
 void partitions_on_new_image(struct partitions *ps, const struct published *old, const struct published *now);
-/* Returns true once a metadata image shows this process as a registered broker. Older images still show what
- * the previous process led. */
+/* Returns true once the metadata has shown this process as a registered broker. Until then, the leaderships
+ * in the metadata are those that this broker had before its restart. */
 bool partitions_registered(const struct partitions *ps);
 /* Stops fetching from leaders, ends all waits for the high watermark, and then completes `call`. Followers
  * can't fetch from a broker that stops, so without this the stop would wait for the timeouts of the
  * producers' requests. */
 void partitions_stop_replication(struct partitions *ps, struct msg *call);
-/* Closes all logs. Call it after log_storage_stop(). */
+/* Ends all waiting requests, closes all logs of this event loop, and then completes `call`. Call it after
+ * log_storage_stop(). */
 void partitions_close(struct partitions *ps, struct msg *call);
-/* Call it after the serving loop has ended. */
+/* Frees `ps`. Call it after the event loop that owns these partitions has ended. */
 void partitions_drop(struct partitions *ps);
 
 /* ---- finding a partition (partitions.c) ---- */
 
-/* Returns true if the partition can be used without waiting for the disk. A partition isn't ready until it is
- * loaded, and for appending, until its files are created. The thread pool does both. A partition is also
+/* partition_is_ready() returns true if the partition can be used without waiting for the disk. A partition
+ * isn't ready until its log is loaded, and for appending, until its files are created. A partition is also
  * ready if there is nothing to wait for: it is offline, or this broker has no replica of it.
  *
- * If the partition isn't ready, call partition_prepare(), which completes `call` whether it has succeeded or
- * not. partition_find() then has the result, and at that moment no job of the pool has borrowed the log. */
+ * If the partition isn't ready, call partition_prepare(), which has the thread pool load the log and create
+ * the files. That function completes `call` whether it has succeeded or not. partition_find() then has the
+ * result, and at that moment no job of the pool has exclusive use of the log. */
 bool partition_is_ready(struct partitions *ps, const struct partition_id *id, enum partition_use use);
 void partition_prepare(struct partitions *ps, const struct partition_id *id, enum partition_use use,
                        struct msg *call);
 
-/* Finds a partition that this node leads. Never waits: a partition that isn't loaded counts as not led, and a
- * job of the thread pool may have borrowed the partition's log (log_is_lent() in log.h). The errors are
- * E_UNKNOWN_TOPIC_OR_PARTITION, E_NOT_LEADER_OR_FOLLOWER and E_KAFKA_STORAGE_ERROR. */
+/* Sets *out to the partition `id` if this node leads it. Never waits: a partition that isn't loaded counts as
+ * not led, and a job of the thread pool may still have exclusive use of the found partition's log
+ * (log_is_lent() in log.h). The errors are E_UNKNOWN_TOPIC_OR_PARTITION, E_NOT_LEADER_OR_FOLLOWER and
+ * E_KAFKA_STORAGE_ERROR. */
 enum err partition_find(struct partitions *ps, const struct partition_id *id, struct partition **out);
 /* Like partition_find(), but also finds a partition that this node follows. */
 enum err partition_find_replica(struct partitions *ps, const struct partition_id *id, struct partition **out);
@@ -89,8 +93,10 @@ const struct ranges *partition_damage(const struct partition *p);
 /* Returns true if a manifest proves the log to be complete (log/manifest.h). */
 bool partition_is_verified(const struct partition *p);
 int64_t partition_oldest_transaction_ms(const struct partition *p, int64_t now_ms);
-struct log *partition_log(const struct partition *p); /* only for broker/data and for tests */
-const struct replication *partition_replication(const struct partition *p); /* role, epochs, ISR */
+/* Returns the replica's log. Only broker/data and tests may call this function. */
+struct log *partition_log(const struct partition *p);
+/* Returns the replica's replication state: its role, the epochs and the ISR. */
+const struct replication *partition_replication(const struct partition *p);
 int64_t partition_hw(const struct partition *p);
 /* Returns the last stable offset. Below that offset no transaction is open, and all markers are replicated.
  * Consumers with isolation.level=read_committed read only up to there. */
@@ -110,14 +116,15 @@ struct epoch_end partition_epoch_end(const struct partition *p, int32_t epoch);
  * logs match or diverge, or whether the offset is out of range (log/follow.h). */
 struct follow_answer partition_answer_follower(const struct partition *p, int32_t replica, int64_t offset,
                                                int32_t last_epoch);
-/* Notes that the records before `offset` were deleted on purpose. So if an unverified log starts at that
- * offset, it hasn't lost its first segments. */
+/* Notes that the records before `offset` were deleted on purpose. So if the log starts at that offset, and no
+ * manifest proves it complete, the broker needn't fear that the log's first segment files have gone
+ * missing. */
 void partition_note_deleted(struct partition *p, int64_t offset);
 /* Returns the offset before which the records are known to have been deleted on purpose. That is below the
  * log's start only if the log is unverified, and may have lost files. */
 int64_t partition_confirmed_start(const struct partition *p);
-/* Returns true while the log may have lost its first segments, which another replica may still have. Until
- * that is settled, no reader may skip ahead to the log's start. */
+/* Returns true while the log's first segment files may have gone missing, and another replica may still have
+ * their records. Until that is settled, no reader may skip ahead to the log's start. */
 bool partition_start_is_unconfirmed(const struct partition *p);
 /* Returns the offset below which records are known to be committed. That is the high watermark, with one
  * exception. Loading a log raises the high watermark to the log's start. If the start then turns out to come
@@ -125,8 +132,9 @@ bool partition_start_is_unconfirmed(const struct partition *p);
  * uncommitted offset 285 left, and its follower ends at 284. Then offset 284 may be uncommitted too. */
 int64_t partition_proven_hw(const struct partition *p);
 /* Returns true if this leader may tell a client that the partition ends before `offset`. For that, the
- * followers must first confirm that this broker still leads (replication_confirm_end()). If it returns false,
- * the waiting fetches are woken when the confirmation has come. */
+ * followers must first confirm by their fetches that this broker still leads (replication_confirm_end()). A
+ * confirmation is reused for `valid_ms`. If the function returns false, the waiting fetches are woken when
+ * the confirmation has come. */
 bool partition_confirm_end(struct partitions *ps, struct partition *p, int64_t offset, int64_t valid_ms);
 
 /* ---- a leader writes (commit.c) ---- */
@@ -138,9 +146,10 @@ bool partition_confirm_end(struct partitions *ps, struct partition *p, int64_t o
  * The errors are those of log_append(). E_KAFKA_STORAGE_ERROR is also returned if damage in the log may hide
  * the producer's last batch. */
 enum err partition_append(struct partitions *ps, struct partition *p, struct log_append *a);
-/* Call it with the result of each batch of a Produce request, also with E_OK. Returns the error to send to
- * the producer. That is `err`, except that OUT_OF_ORDER_SEQUENCE_NUMBER becomes an error that producers
- * retry, as long as the gap in the sequence isn't certain. */
+/* Turns `err`, the result of appending one batch of a Produce request, into the error to send to the
+ * producer. The result is `err`, except that OUT_OF_ORDER_SEQUENCE_NUMBER becomes an error that producers
+ * retry, as long as the gap in the sequence may be temporary, for example because this broker has just
+ * refused an earlier batch. Call it for every batch, also with E_OK. */
 enum err partition_note_produce(struct partition *p, enum err err);
 /* Returns how long a producer must pause after appending `appended` bytes, because the disk is behind
  * (storage/back_pressure.h). */
@@ -165,7 +174,8 @@ struct received {
 struct received partition_received(const struct partition *p);
 /* Returns the replica's average traffic, as a leader or as a follower (move.c). */
 struct traffic partition_traffic(struct partition *p);
-/* Returns the bytes that this loop has copied from leaders (follower.c). */
+/* Returns the bytes that the follower replicas of this event loop have copied from their leaders
+ * (follower.c). */
 uint64_t partitions_replicated_bytes(const struct partitions *ps);
 
 /* ---- waiting for the followers (waits.c) ---- */
@@ -190,11 +200,13 @@ void partition_wait_deleted(struct partitions *ps, struct partition *p, struct h
 
 /* ---- a leader and its followers (isr.c) ---- */
 
-/* Returns the last leader epoch that this replica has stored in the epoch journal (followed_epoch.c), and the
- * offset up to which this replica's log is known to equal the log of that epoch's leader. */
+/* Returns the last leader epoch that this replica has stored in the epoch journal, the node's file of the
+ * offsets at which leader epochs begin (followed_epoch.c). The result also has the offset up to which this
+ * replica's log is known to equal the log of that epoch's leader. */
 struct epoch_end partition_followed_epoch(const struct partition *p);
-/* Returns true if this broker ran Kafka up to the epoch that partition_followed_epoch() returns, so that the
- * epoch journal has no start offsets for the replica. */
+/* Returns true if this broker ran Apache Kafka up to the leader epoch that partition_followed_epoch()
+ * returns. The epoch journal, the node's file of the offsets at which leader epochs begin, then has no such
+ * offsets for the replica. */
 bool partition_is_written_by_kafka(const struct partition *p);
 /* Notes that a follower fetches from `offset`, and so has all records before that offset. This is what raises
  * the high watermark. Returns E_NOT_LEADER_OR_FOLLOWER if that broker has no replica, or if `broker_epoch` is

@@ -24,8 +24,8 @@ struct partition_commit {
 
 struct partition_followed {
     /* ---- followed_epoch.c's own ---- */
-    /* The leader epochs, with their start offsets, that the epoch journal has for this replica; never
-     * empty. */
+    /* This replica's entry in the epoch journal (log/dir/epoch_journal.h): its latest leader epochs, with
+     * their start offsets. Never empty. */
     struct epochs entry;
     /* The last leader epoch that this partition has stored since it was loaded; 0 if none. */
     int32_t stored_epoch;
@@ -47,14 +47,16 @@ struct loop_waits {
 
 struct partition_watchers {
     /* ---- watchers.c's own ---- */
-    /* The fetches' watches that haven't seen a change yet (struct watch.of_partition). */
+    /* The waiting fetches that this partition has to wake at its next change, in one list for consumers and
+     * one for followers (linked by struct watch.of_partition). */
     struct list watches[WATCH_KINDS];
 };
 
 struct partition_read_checks {
     /* ---- read_checks.c's own ---- */
     int64_t fetched_below; /* all fetch offsets so far were below this offset */
-    /* `fetched_below` as it was when this period began; 0 once the period has had its check. */
+    /* The value of `fetched_below` when the current one-second period began. A fetch below this offset counts
+     * as a repeated fetch, so its batches are checked for damage. 0 once the period has had its check. */
     int64_t refetched_below;
     int64_t period_end_ns;
 };
@@ -81,14 +83,16 @@ struct loop_isr {
 
 struct partition_gate {
     /* ---- transaction_gate.c's own ---- */
-    struct list producers; /* producers that begin a transaction here, oldest first */
+    /* The producers whose first batches of a transaction in this partition need, or have just got, the
+     * coordinator's confirmation; oldest first. */
+    struct list producers;
 };
 struct loop_gate {
     /* ---- transaction_gate.c's own ---- */
     uint64_t seed;          /* for the hashes of transactional ids */
     uint64_t last_check_id; /* counts the requests to transaction coordinators */
-    struct list settled;    /* entries that wait for no coordinator, oldest first */
-    int count;              /* entries in all partitions of the loop */
+    struct list settled;    /* the producers' entries that no longer wait for a coordinator, oldest first */
+    int count;              /* the number of producers' entries in all partitions of the event loop */
 };
 
 struct partition_follower {
@@ -98,7 +102,8 @@ struct partition_follower {
     int64_t copied_below;
     /* The leader's start offset from a ListOffsets request, for use with the next response; -1 if none. */
     int64_t asked_start;
-    /* The leader has confirmed this log's doubtful leader epochs up to here (follow_probe_end()). */
+    /* After a crash, the follower compares the leader epochs of its newest batches with the leader's batches
+     * (follow_probe_end()). That comparison has succeeded up to this offset. */
     int64_t probed_below;
     int32_t supplier; /* the leader that has sent the last batches, in any epoch */
     bool has_supplier;
@@ -154,14 +159,15 @@ struct partition {
     bool throttled_follower; /* true if follower.replication.throttled.replicas names this replica */
     /* The log's start and end offsets when the log was loaded. A truncation lowers the end. */
     struct offset_range from_disk;
-    uint32_t n_corrections; /* see partition_corrections() */
+    uint32_t n_corrections; /* how often missing records were found in the log, or a copy has replaced it */
     /* The records before this offset were deleted on purpose: DeleteRecords has named the offset, or another
      * replica starts there. */
     int64_t deleted_below;
 
     struct replication rep; /* changed only by the functions of replication.h */
-    /* True if, since the timer for lagging followers last fired, this replica has tried to truncate batches
-     * whose leader epoch is later than its own epoch as the leader. */
+    /* A leader truncates any batches in its log whose leader epoch is later than its own. True if this
+     * replica has tried that since the timer for lagging followers last fired, which limits how often it
+     * tries. */
     bool has_tried_cut;
     /* True if this replica has been in the ISR since it was loaded; set by follow_metadata.c. */
     bool was_in_sync;
@@ -175,15 +181,17 @@ struct partition {
     struct partition_follower follower;
     struct partition_move move;
     struct partition_purge_wait purge_wait;
-    struct following following;      /* fetcher.c */
+    struct following following;      /* the state of fetching this partition from its leader (fetcher.c) */
     struct damaged_replica *damaged; /* the state of a repair (repair.c); normally NULL */
     struct local_tier *local_tier;   /* NULL unless the partition is tiered */
 };
 
 struct loop_scatter {
-    struct turns steps;   /* the queued steps of long requests (struct shard_turn.link) */
+    /* The steps of long requests that wait for their turn on this event loop (struct shard_turn.link). */
+    struct turns steps;
     struct msg next_step; /* posted while `steps` isn't empty */
-    /* The shards that wait until a disk has caught up with its writes (shard.turn.link). */
+    /* The parts of requests (shards, scatter.h) that wait on this event loop until a disk has caught up with
+     * its writes (shard.turn.link). */
     struct turns held;
     struct msg next_release;
     bool has_next_release;
@@ -221,7 +229,8 @@ static inline int64_t partitions_now_ms(const struct partitions *ps)
 
 /* partitions.c */
 /* Returns E_OK if an append to the log needn't wait for the disk. If the log's files aren't ready, because
- * their preparation has failed or was skipped, returns an error and has the thread pool try again. */
+ * their preparation has failed or was skipped, returns an error and has the thread pool try again to prepare
+ * the files. */
 enum err partition_check_prepared(struct partitions *ps, struct partition *p);
 void partition_configure(struct partitions *ps, struct partition *p, struct slice topic);
 /* Ends the partition's waiting requests with `err`, and frees the partition. The caller has the store delete
@@ -235,8 +244,8 @@ void partition_truncate(struct partitions *ps, struct partition *p, const struct
                         enum err *result, struct msg *call);
 
 /* follow_metadata.c */
-/* Returns false until the metadata image shows this process as registered. Before that, the image shows what
- * the last process led. */
+/* Returns true if the current metadata shows this process as a registered broker. Until then, the leaderships
+ * in the metadata are those that this broker had before its restart. */
 bool partitions_is_image_current(const struct partitions *ps);
 /* Returns the partition's metadata, or NULL if the newest image no longer has the partition. */
 const struct image_partition *partition_in_image(const struct partitions *ps, const struct partition *p);
@@ -247,14 +256,16 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p);
 /* followed_epoch.c */
 void followed_epoch_load(struct partitions *ps, struct partition *p);
 void followed_epoch_drop(struct partition *p);
-/* Returns the first offset whose leader epoch the epoch journal doesn't confirm, or -1 if there is none
- * (follow_probe_end()). */
+/* Returns the first offset from which a follower must compare its batches with the leader's after a crash,
+ * because the leader epochs stored in the epoch journal don't confirm the epochs of these batches
+ * (follow_probe_end()). Returns -1 if there is no such offset. */
 int64_t followed_epoch_probe_end(const struct partition *p);
 struct log_summary;
 void followed_epoch_summarize(const struct partition *p, struct log_summary *out);
 bool partition_owes_epoch(const struct partition *p, int32_t leader_epoch);
-/* Writes the current leader epoch's start offset to the epoch journal, and completes `call`, which may be
- * NULL. Rule 2 of followed_epoch.c says when a replica may do that. */
+/* Writes the current leader epoch's start offset to the node's epoch journal on disk, and then completes
+ * `call`, which may be NULL. A leader may do that at once. A follower may do it only when its log matches the
+ * leader's log, and reaches the epoch's start (rule 2 of followed_epoch.c). */
 void followed_epoch_store(struct partitions *ps, struct partition *p, struct msg *call);
 /* A leader commits nothing until it has stored its leader epoch in the epoch journal. Starts that write if it
  * is still due, and otherwise lets the leader commit. */
@@ -273,11 +284,13 @@ void partition_hw_rose(struct partitions *ps, struct partition *p);
 /* waits.c */
 void waits_init(struct partitions *ps);
 void waits_init_partition(struct partition *p);
-void waits_isr_changed(struct partition *p); /* Call it when the ISR or min.insync.replicas has changed. */
+/* If the ISR is below min.insync.replicas, fails those of the partition's waits for the high watermark that
+ * have `ends_below_min_isr` set. Call it when the ISR or min.insync.replicas has changed. */
+void waits_isr_changed(struct partition *p);
 void waits_hw_rose(struct partition *p);
 void waits_follower_fetched(struct partition *p);
-/* Ends all waits of the partition with `err`, including those at the transaction gate
- * (transaction_gate.h). */
+/* Fails all requests that wait on the partition with `err`: those that wait for the followers, and those that
+ * wait for a transaction coordinator's confirmation (transaction_gate.h). */
 void waits_end(struct partition *p, enum err err);
 void waits_stop(struct partitions *ps);
 
@@ -285,7 +298,9 @@ void waits_stop(struct partitions *ps);
 void watchers_init_partition(struct partition *p);
 void watchers_wake_consumers(struct partition *p);
 void watchers_wake_followers(struct partition *p);
-void watchers_wake_all(struct partition *p); /* Must be called before the partition is freed. */
+/* Wakes all fetches that wait for this partition, both of consumers and of followers. Must also be called
+ * before the partition is freed. */
+void watchers_wake_all(struct partition *p);
 
 /* isr.c */
 void isr_init(struct partitions *ps);
@@ -306,8 +321,9 @@ void isr_release_witnesses(struct partitions *ps, struct partition *p);
 
 /* leaderless.c */
 void leaderless_init(struct partitions *ps, uint64_t seed);
-/* Reports the replica's log to the controller if the partition has no leader. Call it when the metadata of a
- * replica has changed, whether the replica is loaded or not. */
+/* If the partition has no leader, describes this replica's log to the controller, which elects the replica
+ * with the best log. Call it when the metadata of a replica has changed, whether the replica is loaded or
+ * not. */
 void leaderless_check(struct partitions *ps, const struct image_topic *topic,
                       const struct image_partition *ip);
 void leaderless_stop(struct partitions *ps);
@@ -317,8 +333,8 @@ void leaderless_drop(struct partitions *ps);
 void transaction_gate_init(struct partitions *ps, uint64_t seed);
 void transaction_gate_init_partition(struct partition *p);
 void transaction_gate_appended(struct partitions *ps, struct partition *p, const struct log_append *a);
-/* Ends all waits at the partition's transaction gate with `err`. Call it in a new leader epoch, and when the
- * partition is unloaded. */
+/* Fails with `err` all batches that wait in this partition for a transaction coordinator's confirmation. Call
+ * it in a new leader epoch, and when the partition is unloaded. */
 void transaction_gate_end(struct partition *p, enum err err);
 int transaction_gate_count(const struct partitions *ps);
 
@@ -334,8 +350,9 @@ int32_t move_limit_min_isr(const struct image_topic *topic, const struct image_p
 void move_note_leader_end(struct partition *p, int64_t end);
 /* Counts bytes that were appended just now towards the replica's traffic. */
 void move_count_traffic(struct partition *p, size_t bytes);
-/* Keeps a reassignment's new replicas out of the ISR while the move must not end (local_tier_delays_move()).
- * Call it before the leader proposes an ISR. */
+/* Keeps a reassignment's new replicas out of the ISR while the reassignment must not finish, because this
+ * leader may have the only copy of some tiered records (local_tier_delays_move()). Call it before the leader
+ * proposes an ISR. */
 void move_bar_new_replicas(struct partition *p);
 /* Returns true if the partition is being reassigned, and this replica isn't in the ISR. */
 bool move_is_joining(const struct partition *p);

@@ -12,10 +12,11 @@
 
 enum { READ_CHECK_BYTES_PER_S = 16 << 20 };
 
-/* Checks the batches at `offset` if the fetch seems to be a repetition. Call it before a fetch reads from
- * `offset` on. Afterwards log_damage() has any damage that the check has found. */
+/* Checks the log's batches at `offset` for damage if a consumer or follower seems to fetch them repeatedly,
+ * as a reader does that is stuck at a bad batch. Call it before a fetch reads from `offset` on. Afterwards
+ * log_damage() has any damage that the check has found. */
 void partition_check_if_refetched(struct partitions *ps, struct partition *p, enum watch_kind reader,
                                   int64_t offset);
-/* Checks the batches at `offset` in any case. Call it when a batch there is known to have been sent with a
- * wrong CRC. */
+/* Checks the log's batches at `offset` for damage, whether or not a reader has fetched them repeatedly. Call
+ * it when a batch there is known to have been sent with a wrong CRC. */
 void partition_check_batches(struct partitions *ps, struct partition *p, int64_t offset);

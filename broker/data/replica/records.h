@@ -27,7 +27,7 @@ struct record_reader;
 typedef void (*records_fn)(struct record_reader *r, struct slice batches, struct codec_cache *codecs);
 
 struct record_reader {
-    /* The caller sets the fields from here to `is_canceled`, and zeroes the others. */
+    /* The caller sets the fields from `owner` to `is_canceled`, and zeroes all other fields. */
     struct serving_loop *owner;
     void (*resume)(struct record_reader *r);
     /* The user for whom the records are read; users take turns at decompressing and at downloading. */
@@ -44,8 +44,8 @@ struct record_reader {
 
     /* Results. */
     struct log_range range;
-    /* The result of the wait, for resume(): E_OK, E_KAFKA_STORAGE_ERROR, or E_REQUEST_TIMED_OUT if the reader
-     * was canceled or has passed its deadline. */
+    /* Tells resume() how the reader's wait for the disk or the bucket has ended: E_OK, E_KAFKA_STORAGE_ERROR,
+     * or E_REQUEST_TIMED_OUT if the reader was canceled or has passed its deadline. */
     enum err err;
 
     /* ---- records.c's own ---- */
@@ -54,9 +54,10 @@ struct record_reader {
     struct unpack_job unpack;
     const struct record_source *source; /* the source that `range` comes from */
     struct log_search search;
-    int n_searched;      /* how many sources of records the search has finished */
+    /* How many of the places with records (tiered storage, the local log) the search has finished. */
+    int n_searched;
     int64_t local_start; /* the local log's start offset when the search began */
-    struct log_at best;  /* the best result of the sources that were searched so far */
+    struct log_at best;  /* the best result so far of the search by timestamp */
     struct partition_id id;
     uint32_t truncations; /* the log's count of truncations when records_process() began */
     records_fn process;
@@ -64,8 +65,9 @@ struct record_reader {
 };
 
 bool records_are_pending(const struct record_reader *r);
-/* Returns E_PENDING, and calls r->resume() later, if the partition is being loaded or a job of the thread
- * pool has its log. */
+/* Returns E_OK if the partition's log can be read now. If the partition is still being loaded, or a job of
+ * the thread pool has exclusive use of its log, returns E_PENDING, and calls r->resume() when that is
+ * over. */
 enum err records_await_partition(struct record_reader *r, const struct partition_id *id);
 
 /* Sets r->range to the batches from `offset` on. The range has no file if there are no such batches. The
@@ -73,8 +75,9 @@ enum err records_await_partition(struct record_reader *r, const struct partition
 enum err records_find(struct record_reader *r, const struct partition *p, int64_t offset,
                       const struct log_limits *limits);
 
-/* records_copy() and records_walk() read r->range, which must have a file, and then drop the range. They
- * return E_CORRUPT_MESSAGE if they meet a damaged batch. */
+/* records_copy() and records_walk() read the batches that records_find() has put into r->range, and then
+ * release that range. The range must have a file. Both functions return E_CORRUPT_MESSAGE if they meet a
+ * damaged batch. */
 /* Replaces the content of `to` by the whole batches in r->range. Checks only the CRC of the first batch, so
  * that the call is short. */
 enum err records_copy(struct record_reader *r, const struct partition *p, struct bytes *to);
@@ -95,10 +98,13 @@ enum { LARGEST_TIMESTAMP = -3 };
  * search. The other errors are those listed at record_reader.err. */
 enum err records_search(struct record_reader *r, const struct partition *p, int64_t timestamp, int64_t up_to,
                         struct log_at *at);
-void records_end_search(struct record_reader *r); /* Call it before the reader begins another search. */
+/* Resets the reader's search by timestamp, so that the next records_search() begins a new search instead of
+ * continuing the old search. */
+void records_end_search(struct record_reader *r);
 
-/* Like records_find(), but leaves the waiting to the caller. A Fetch needs that, because it must respond for
- * its other partitions meanwhile, and on another loop. Three errors say what to wait for:
+/* Finds the batches from `offset` on, and sets *out to their range in a file. Unlike records_find(), this
+ * function leaves any waiting to the caller. A Fetch needs that, because it must respond for its other
+ * partitions meanwhile, and on another event loop. Three errors say what to wait for:
  * - E_COLD: the bytes aren't in the page cache. Start a read job for *out first.
  * - E_PENDING: call partition_prepare() first.
  * - E_REMOTE: the records are being downloaded. Watch the partition (watchers.h), and also ask again from
@@ -107,10 +113,10 @@ enum err records_try_find(const struct partition *p, uint64_t user, int64_t offs
                           const struct log_limits *limits, struct log_range *out);
 /* Returns false if a read at `offset` would probably have to wait, and return E_PENDING. */
 bool records_are_ready(const struct partition *p, int64_t offset);
-/* Returns how near retention is to deleting the record at `offset`, in thousandths, as log_retention_used()
- * does. Call it just after records_find() has found records. `age_ms` is the age of the first record from
- * `offset` on that is on this broker's disk. */
+/* Returns how near retention is to deleting the record at `offset`, in thousandths: at 1000 the record is due
+ * for deletion (log_retention_used()). Call it just after records_find() has found records. `age_ms` is the
+ * age of the first record from `offset` on that is on this broker's disk. */
 int partition_retention_used(const struct partition *p, int64_t offset, int64_t age_ms, int64_t now_ms);
-/* Returns true if a reader must not skip a gap at `offset`, because the gap may be lost records and not the
- * work of compaction (log/damage/gaps.h). */
+/* Returns true if a reader must not skip a gap in the offsets at `offset`, because the records there may have
+ * gone missing from the disk, and not have been removed by compaction (log/damage/gaps.h). */
 bool records_may_be_lost(const struct partition *p, int64_t offset, bool is_for_consumer);

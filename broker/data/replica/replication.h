@@ -57,7 +57,9 @@ struct replica {
     bool proposed;
     /* True if the metadata's LastKnownElr lists the follower as having all committed records. */
     bool witness;
-    bool released; /* true if the high watermark no longer waits for this witness (rule 8) */
+    /* True if the high watermark no longer waits for this follower, which has left the ISR but is still
+     * listed as having all committed records (`witness`, rule 8). */
+    bool released;
     /* True if the metadata shows the follower's broker as neither fenced nor about to shut down. */
     bool active;
     /* If true, the follower may not join the ISR; the caller sets this before replication_propose_isr(). */
@@ -72,14 +74,16 @@ struct replica {
     int64_t leader_end;   /* the leader's log end offset at the time of the follower's last fetch */
     int64_t fetched_ms;   /* the time of the follower's last fetch */
     int64_t caught_up_ms; /* when the follower last had all records of the leader */
-    /* The end of the back-off after the controller has removed or refused the follower (rule 6); else 0. */
+    /* When the back-off ends that began when the controller removed this follower from the ISR, or refused to
+     * add it (rule 6); 0 if there was no such back-off. */
     int64_t probation_ms;
     /* Before this time, the follower isn't proposed to join or leave the ISR (rule 7). */
     int64_t retry_ms;
     /* The proposals about this follower that the controller has refused since it last joined or left the
      * ISR. */
     int32_t refusals;
-    /* The fetches still needed to confirm that the follower follows this leader
+    /* How many more fetches this follower must send to prove that it still follows this leader. The leader
+     * needs that proof before it tells a client that an offset is out of range
      * (replication_confirm_end()). */
     int8_t fetches_owed;
 };
@@ -101,13 +105,14 @@ struct replication {
     int64_t end_asked, end_asked_ms;
     bool in_isr;
     bool owes_epoch;
-    /* True if writes of the epoch journal are stuck; the caller sets this before
-     * replication_propose_isr(). */
+    /* True if this broker's writes of the epoch journal, the file that stores where leader epochs begin, are
+     * stuck. The caller sets this field before replication_propose_isr(). */
     bool cannot_store_epoch;
     /* True if an ISR was proposed, and has been neither refused nor seen in the metadata yet. */
     bool proposing;
     int64_t proposed_ms; /* the time of the last proposal */
-    /* Before this time, an unchanged ISR isn't proposed to release a witness (rule 8). */
+    /* Before this time, the leader doesn't propose the unchanged ISR again. Such a proposal ends the high
+     * watermark's wait for a follower that the controller has taken out of the ISR (rule 8). */
     int64_t release_retry_ms;
     int n; /* the number of replicas besides this broker's */
     struct replica *followers;
@@ -137,11 +142,12 @@ struct replication_state {
  * leader epoch has changed. */
 bool replication_apply_state(struct replication *r, struct heap *h, const struct replication_state *s,
                              int64_t now_ms);
-/* Call it when the log has grown or was synced, or when a follower's log was truncated. The log now ends at
- * `end`. Returns true if the high watermark has risen. */
+/* Sets the log's end offset to `end`, and moves the high watermark accordingly. Call it when the log has
+ * grown or was synced, or when a follower's log was truncated. Returns true if the high watermark has
+ * risen. */
 bool replication_set_log_end(struct replication *r, int64_t end, int64_t now_ms);
-/* Call it when the leader has stored its epoch on its disk. The next event may then raise the high
- * watermark. */
+/* Notes that the leader has stored on its disk where its leader epoch begins. The high watermark stands still
+ * until then, and may rise with the next append or follower fetch. */
 void replication_on_epoch_stored(struct replication *r);
 /* Notes that the follower `f` fetches from `offset`, and so has all records before that offset. Returns true
  * if the high watermark has risen. */
@@ -157,17 +163,19 @@ bool replication_follow_leader_hw(struct replication *r, int64_t leader_hw);
  * that ISR, until the metadata has a newer partition epoch, or replication_on_proposal_refused() is called.
  * Returns false if the ISR should stay as it is, or if another proposal is still pending. */
 bool replication_propose_isr(struct replication *r, int64_t now_ms);
-/* Call it when the controller has refused the proposed ISR. Don't call it if another copy of the request may
- * have been accepted, or may still be accepted. */
+/* Withdraws the proposed ISR because the controller has refused it, and starts a back-off before the same
+ * changes are proposed again. Don't call it if another copy of the request may have been accepted, or may
+ * still be accepted. */
 void replication_on_proposal_refused(struct replication *r, int64_t now_ms);
-/* Call it when the controller has accepted, in the current leader epoch, an ISR of `size` members without the
- * follower `f`. If that ISR has at least min.insync.replicas, the high watermark no longer waits for `f`
- * (rule 8). */
+/* Stops the high watermark from waiting for the follower `f`, which has left the ISR, provided that `size` is
+ * at least min.insync.replicas (rule 8). Call it when the controller has accepted, in the current leader
+ * epoch, an ISR of `size` members without `f`. */
 void replication_release_witness(struct replication *r, struct replica *f, int size);
 /* Returns true if the high watermark still waits for a follower outside the ISR, and proposing the ISR would
  * end that wait (rule 8). */
 bool replication_awaits_release(const struct replication *r);
-/* Returns true if the controller has already refused each of the changes in the proposed ISR before. */
+/* Returns true if the proposed ISR is only a retry: each follower that it adds or removes was already in a
+ * proposal that the controller refused. */
 bool replication_repeats_proposal(const struct replication *r);
 
 /* ---- the end of the log ---- */

@@ -28,11 +28,12 @@ static inline enum err partition_find_open(struct partitions *ps, const struct p
     return err ? err : partition_check_open(*out);
 }
 
-/* Takes one step of a restore, towards a log that has the offsets `goal`, followed by a marker for each open
+/* Appends `batches`, which come from a backup, to the leader's log at their original offsets. This is one
+ * step of a restore, at whose end the log has all offsets of `goal`, followed by a marker for each open
  * transaction. `batches` must have no gaps between their offsets. The errors:
  * - E_INVALID_RECORD: the batches have gaps, or are invalid otherwise.
  * - E_POLICY_VIOLATION: the topic was opened to clients before the log had the offsets.
- * - E_NOT_LEADER_OR_FOLLOWER: the log is being restarted at the goal's first offset.
+ * - E_NOT_LEADER_OR_FOLLOWER: the empty log is being restarted at the first offset of `goal`.
  * - E_NOT_ENOUGH_REPLICAS, or an error of partition_append(). */
 enum err partition_restore(struct partitions *ps, struct partition *p, struct offset_range goal,
                            struct slice batches);

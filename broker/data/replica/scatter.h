@@ -27,7 +27,7 @@
 #include "broker/request/request.h"
 
 struct scatter_item {
-    struct scatter_item *next; /* the next item of the same shard */
+    struct scatter_item *next; /* the request's next partition that goes to the same event loop */
     struct partition_id id;
     enum err err;               /* the result for this partition */
     struct serving_loop *owner; /* the loop that owns the partition */
@@ -43,7 +43,7 @@ struct shard_turn {
 struct shard {
     struct msg call;
     struct scatter *scatter;
-    struct shard *next; /* the next shard of the same scatter */
+    struct shard *next; /* the same request's part for the next event loop */
     struct serving_loop *owner;
     struct scatter_item *first;
     struct scatter_item *last;
@@ -51,14 +51,14 @@ struct shard {
     void *state;
     /* Memory for use on the shard's loop, which lasts as long as the request. */
     struct arena arena;
-    int holds;                       /* the count of shard_hold() and shard_release() */
-    struct scatter_item *current;    /* the next item for each() */
+    int holds;                       /* shard_hold() calls that shard_release() hasn't matched yet */
+    struct scatter_item *current;    /* the next partition for which the callback each() will run */
     struct scatter_item *unprepared; /* the next item whose partition must be prepared */
     const struct scatter_item *awaited_again;
-    int n_waits;      /* the waits that must end before each() may begin */
+    int n_waits;      /* how many waits, such as loads of logs, must end before each() may run */
     struct list link; /* in serving_loop.long_shards */
     int n_items;
-    int n_appended;             /* the items appended since the shard last waited for file descriptors */
+    int n_appended;             /* partitions appended to since this shard last waited for file descriptors */
     struct shard_turn turn;     /* the step that processes the shard's next items */
     struct stopwatch stopwatch; /* the shard's copy of the request's stopwatch */
 };
@@ -68,27 +68,31 @@ struct scatter {
     const void *sender; /* the request's connection; only compared, never used */
     /* Called for each partition, on the loop that owns the partition. May be NULL. */
     void (*each)(struct shard *shard, struct scatter_item *item);
-    /* Called on each loop after all its items. It must lead to exactly one shard_return(), at once or
-     * later. */
+    /* Called once on each event loop that takes part, after each() has run for all the request's partitions
+     * on that loop. The callback must lead to exactly one shard_return(), at once or later. */
     void (*pass)(struct shard *shard);
     void (*done)(struct scatter *s);
     /* If true, pass() and done() run even if the request has exceeded its memory limit, because they free
      * other resources. */
     bool must_finish;
     enum partition_use use; /* what the partitions are prepared for; FOR_READING by default */
-    /* If true, the items only say which loops take part, and no partition is loaded. */
+    /* If true, the added partitions only select the event loops that are called, and no partition's log is
+     * loaded. */
     bool uses_no_logs;
-    /* If true, an item waits while its log has too many bytes that aren't on disk
+    /* If true, the work on a partition waits while its log has too many bytes that aren't on disk
      * (storage/back_pressure.h). */
     bool yields_to_disk;
-    bool removes_records; /* if true, the items wait while partitions_hold_removals() is on */
+    /* If true, the request deletes records, so it waits while partitions_hold_removals() has paused
+     * deletions. */
+    bool removes_records;
     size_t shard_state_bytes;
     struct shard *shards;
-    /* The shards, by the index of their serving loop; NULL while there is at most one shard. */
+    /* The request's parts (shards), by the index of the event loop to which each goes; NULL while there is at
+     * most one shard. */
     struct shard **by_loop;
     int n_shards;
-    int pending;      /* shards that haven't returned */
-    struct msg empty; /* calls done() if there were no items */
+    int pending;      /* how many event loops haven't finished their part yet */
+    struct msg empty; /* the message that calls done() if no partition was added */
     void *state;      /* for the handler's own use */
 };
 
@@ -98,32 +102,41 @@ struct scatter *scatter_new(struct request *r, void (*each)(struct shard *, stru
  * already. */
 void scatter_set_destination(const struct request *r, struct scatter_item *item,
                              const struct image_topic *topic);
-/* Call scatter_set_destination() for the item first. */
+/* Adds one partition of the request (`item`) to the work for the event loop that owns the partition. Call
+ * scatter_set_destination() for the item first. */
 void scatter_add(struct scatter *s, struct scatter_item *item);
-/* Like scatter_add(), for a caller that already has the item's shard. */
+/* Adds one partition of the request (`item`) to `shard`, the work for one event loop. Unlike scatter_add(),
+ * it doesn't look the shard up. */
 void shard_add(struct shard *shard, struct scatter_item *item);
-/* Returns the shard for the loop `owner`, and creates that shard if there is none. */
+/* Returns the request's part (shard) for the event loop `owner`, and creates that shard if there is none. */
 struct shard *scatter_shard(struct scatter *s, struct serving_loop *owner);
-/* Sends all shards to their loops. May be called again once done() has run. */
+/* Sends the request's partitions to the event loops that own them. The callback done() runs when all these
+ * loops have finished. The function may then be called again. */
 void scatter_send(struct scatter *s);
-/* Like scatter_send(), but calls every serving loop, even one that has no items. */
+/* Sends the request's partitions to their event loops, as scatter_send() does, but also calls the serving
+ * loops that own none of these partitions. */
 void scatter_send_to_all(struct scatter *s);
 void shard_return(struct shard *shard);
-/* Keeps the shard on its loop, for an item that waits for an event, until shard_release(). A shard begins
- * with one hold, which pass() releases. The last release calls shard_return(). */
+/* shard_hold() keeps the shard (a request's work on one event loop) from counting as finished until a
+ * matching shard_release(), for example while a partition waits for its followers. A shard begins with one
+ * hold, which the callback pass() releases. The last release calls shard_return(), which hands the shard back
+ * to the request's loop. */
 void shard_hold(struct shard *shard);
 void shard_release(struct shard *shard);
-/* pass() calls this in place of shard_release() if the shard's other holds wait for other nodes. The metrics
- * then count the wait as TIME_REMOTE. */
+/* Calls shard_release(), and makes the metrics count the time that the shard (a request's work on one event
+ * loop) still waits as TIME_REMOTE. The callback pass() uses this function if the shard's remaining waits are
+ * for other nodes. */
 void shard_await_remote(struct shard *shard);
-/* Sets the phase to which the metrics count the shard's time from now on. A shard arrives in TIME_LOCAL. */
+/* Sets the phase of the request, such as local or remote time, under which the metrics count the time that
+ * `shard` spends from now on. A shard arrives on its event loop in TIME_LOCAL. */
 void shard_enter_phase(struct shard *shard, enum request_phase phase);
-/* Queues one step of long work, and calls `run` for it later. The steps of different users take turns.
- * However many steps are queued, the loop's other work waits for at most one step. */
+/* Queues one step of a request's long work on the shard's event loop, and calls `run` for the step later. The
+ * steps of different users take turns. However many steps are queued, the loop's other work waits for at most
+ * one step. */
 void shard_await_turn(struct shard *shard, struct shard_turn *turn, void (*run)(struct shard_turn *turn));
 
 #define scatter_each_shard(it, s) for (struct shard *it = (s)->shards; it; it = it->next)
-/* Iterates over all items of all shards. */
+/* Iterates over all partitions (items) that were added to the scatter `s`, whichever event loop owns them. */
 #define scatter_each(it, s)                                                                                  \
     scatter_each_shard (it##_shard, s)                                                                       \
         for (struct scatter_item *it = it##_shard->first; it; it = it->next)

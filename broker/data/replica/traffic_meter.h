@@ -32,8 +32,8 @@ struct traffic {
     int32_t measured; /* how long the meter has run, in thousandths of a window; at most 2000 */
 };
 
-/* Takes the samples that are due. `size` is the log's current size. Call it before each change of
- * m->received, and before traffic_meter_read(). The first call begins the measurement, and a call with
- * another `window_ms` begins it anew. */
+/* Records the samples of the received bytes and of the log's size that are due by `now_ms`. `size` is the
+ * log's current size. Call it before each change of m->received, and before traffic_meter_read(). The first
+ * call begins the measurement, and a call with another `window_ms` begins it anew. */
 void traffic_meter_advance(struct traffic_meter *m, int64_t now_ms, int64_t window_ms, int64_t size);
 struct traffic traffic_meter_read(const struct traffic_meter *m, int64_t now_ms);

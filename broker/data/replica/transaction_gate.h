@@ -34,20 +34,22 @@ struct transaction_gate_wait {
     int16_t producer_epoch;
     /* The sequence of the batch's first record; -1 for a commit of offsets, which has no sequence. */
     int32_t sequence;
-    /* true: the check asks the coordinator to add the partition; false: only whether the partition was
-     * added. */
+    /* If true, the coordinator is asked to add the partition to the transaction. If false, the coordinator is
+     * only asked whether the partition was added. */
     bool add;
-    uint64_t check_id; /* identifies the check; transaction_gate_enter() sets this field */
+    /* Identifies the request to the coordinator; transaction_gate_enter() sets this field. */
+    uint64_t check_id;
     /* Gets E_OK if the caller may append the batch now. Otherwise gets the coordinator's error, or
      * E_INVALID_TXN_STATE (the transaction has ended), E_INVALID_PRODUCER_EPOCH, E_NOT_ENOUGH_REPLICAS (an
      * earlier batch must come first), or an error of partition_wait_for_hw(). */
     void (*done)(struct transaction_gate_wait *w, enum err err);
 };
 
-/* Calls w->done when a batch of a transaction may be appended, or with an error. Returns true if the caller
- * has to ask the coordinator. The caller then passes w->check_id and the coordinator's result to
- * transaction_gate_on_checked(). */
+/* Holds a transactional batch back until its partition is known to belong to the transaction, and then calls
+ * w->done, with E_OK or an error. Returns true if the caller has to ask the transaction coordinator about
+ * that. The caller then passes w->check_id and the coordinator's result to transaction_gate_on_checked(). */
 bool transaction_gate_enter(struct partitions *ps, struct partition *p, struct transaction_gate_wait *w);
-/* Passes the coordinator's result to the batches that wait for it. Does nothing if the partition is gone. */
+/* Passes `err`, the transaction coordinator's result of the request `check_id`, to the batches that wait for
+ * that result. Does nothing if the partition is gone. */
 void transaction_gate_on_checked(struct partitions *ps, const struct partition_id *id, uint64_t check_id,
                                  enum err err);

@@ -13,12 +13,15 @@
 
 /* Only watchers.c uses the fields of struct watcher and struct watch. */
 struct watcher {
-    /* The watches whose partitions haven't changed, and those whose have (struct watch.of_watcher). */
+    /* The partitions that a waiting fetch watches: those that haven't changed since the fetch read them, and
+     * those that have (linked by struct watch.of_watcher). */
     struct list unchanged, changed;
     struct msg *waiting; /* the call that watcher_wait() has to complete */
 };
 struct watch {
-    struct watcher *watcher; /* NULL if the watch isn't in use, so a zeroed watch is valid */
+    /* The waiting fetch to which this watch belongs; NULL if the watch isn't in use, so a zeroed watch is
+     * valid. */
+    struct watcher *watcher;
     struct list of_partition, of_watcher;
 };
 
@@ -31,7 +34,8 @@ enum watch_kind { WATCH_CONSUMER, WATCH_FOLLOWER, WATCH_KINDS };
 void watcher_init(struct watcher *w);
 void watcher_add(struct watcher *w, struct watch *watch, struct partition *p, enum watch_kind kind);
 bool watch_is_in_use(const struct watch *watch);
-void watch_remove(struct watch *watch); /* Does nothing if the watch isn't in use. */
+/* Stops watching the partition. Does nothing if the watch isn't in use. */
+void watch_remove(struct watch *watch);
 /* Takes out and returns a watch whose partition has changed, or returns NULL if there is none. */
 struct watch *watcher_take_changed(struct watcher *w);
 /* Completes `call` as soon as one of the watched partitions has changed, unless the watcher is cleared first.

@@ -38,7 +38,8 @@ struct backlog {
     int64_t max_ms, max_bytes;
 };
 int64_t backlog_max_bytes(int64_t memory, int n_dirs);
-/* Returns the bytes by which the backlog exceeds its limits, or 0 if it is within both limits. */
+/* Returns the bytes by which a disk's backlog (appended bytes that are still only in the page cache) exceeds
+ * its limits of time and size. Returns 0 if the backlog is within both limits. */
 int64_t backlog_excess(const struct backlog *b);
 /* Returns how long a writer pauses after it has appended `appended` bytes (rule 2). `log_bytes` is the log's
  * unwritten bytes after that append. */
@@ -51,5 +52,5 @@ bool backlog_holds_log(const struct backlog *b, int64_t log_bytes);
 /* Returns true if the logs with less than BLOCK_BYTES unwritten hold so much memory together that they must
  * be written now. */
 bool backlog_needs_memory(const struct backlog *b);
-/* Returns how many bytes one step of the write-back gives to the disk. */
+/* Returns how many bytes to write from the page cache to the disk in one step. */
 int64_t backlog_step_bytes(const struct backlog *b);

@@ -20,13 +20,14 @@
 
 struct checkpointer;
 struct checkpointer *checkpointer_new(struct node *node, struct log_dirs *dirs);
-/* Starts the periodic checkpoints. Call it when no log needs a recovery scan any more. First runs
- * log_dirs_mark_recovered(), and then completes `call`. */
+/* Starts the periodic checkpoints. Call it when no log needs a recovery scan any more. After a power cut,
+ * first marks the scanned directories as in use again (log_dirs_mark_recovered()). Then completes `call`. */
 void checkpointer_start(struct checkpointer *c, struct msg *call);
 /* Has the checkpoint files of one directory written as soon as possible, without syncing the logs first. May
  * be called on any loop, also before checkpointer_start(). */
 void checkpointer_request(struct checkpointer *c, int dir);
-/* Completes `call` when the checkpointer's jobs in the thread pool have ended. */
+/* Stops the periodic checkpoints, and completes `call` when the checkpointer's jobs in the thread pool have
+ * ended. */
 void checkpointer_stop(struct checkpointer *c, struct msg *call);
 /* Writes the checkpoint files of one directory for the last time, at the shutdown. Call it on the control
  * loop, after all serving loops have ended. */

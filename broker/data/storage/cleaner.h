@@ -26,7 +26,8 @@ void cleaner_configure(struct cleaner *c);
 void cleaner_track_log(struct cleaner *c, const struct open_log *o);
 /* Cancels a running compaction of the partition. Call it before the partition's log is deleted. */
 void cleaner_forget(struct cleaner *c, const struct stored_partition *s);
-/* Adds this loop's lines for one directory's cleaner-offset-checkpoint file to `cleaned`. */
+/* Adds to `cleaned` the lines for the file cleaner-offset-checkpoint of log.dirs[dir]. The lines say how far
+ * each partition of this event loop is compacted. */
 void cleaner_add_rows(const struct cleaner *c, int dir, struct checkpoint *cleaned);
 void cleaner_stop(struct cleaner *c, struct msg *call);
 void cleaner_drop(struct cleaner *c);

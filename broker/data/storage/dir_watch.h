@@ -25,8 +25,8 @@
 
 struct dir_watch;
 
-/* Creates the watch, and reports the directories that are full already. The array `queues` has DIR_WORK_KINDS
- * job queues for each directory. */
+/* Creates the watcher of full and hanging log directories, and reports to the controller the directories that
+ * are full already. The array `queues` has DIR_WORK_KINDS job queues for each directory. */
 struct dir_watch *dir_watch_new(struct node *node, struct loop *control, const struct log_dirs *dirs,
                                 struct pool_queue *queues, const struct epoch_writer *epoch_writer);
 void dir_watch_start(struct dir_watch *w); /* begins the periodic checks */
@@ -35,8 +35,10 @@ void dir_watch_start(struct dir_watch *w); /* begins the periodic checks */
 void dir_watch_note_full(struct dir_watch *w, const char *path);
 /* Returns true if the log directory `path` is full or hangs. May be called on any thread. */
 bool dir_watch_is_unhealthy(struct dir_watch *w, const char *path);
-/* Returns true if replicas have waited too long for a write of the epoch journal. May be called on any
- * thread. */
+/* Returns true if replicas have waited too long for a write of the epoch journal, the file that stores where
+ * leader epochs begin. May be called on any thread. */
 bool dir_watch_is_journal_blocked(const struct dir_watch *w);
-void dir_watch_stop(struct dir_watch *w, struct msg *call); /* Call it while the serving loops still run. */
+/* Stops the periodic checks of the log directories, and completes `call` when the running checks have ended.
+ * Call it while the serving loops still run. */
+void dir_watch_stop(struct dir_watch *w, struct msg *call);
 void dir_watch_drop(struct dir_watch *w);

@@ -51,7 +51,7 @@ void directory_moves_drop(struct directory_moves *all);
 /* Fills in the future_* fields of `out`, which describe the log's move to another directory. Does nothing if
  * the log isn't being moved. */
 void directory_move_describe(const struct open_log *o, struct replica_location *out);
-/* Call it when the partition is removed from this broker. If the log is being moved, the copy is deleted
- * soon. Completes `call` when no copy has the partition's name any more, because a new partition of that name
- * may be placed in the copy's directory. */
+/* Cancels any move of the log to another directory, and has the move's copy deleted soon. Call it when the
+ * partition is removed from this broker. Completes `call` when no copy has the partition's name any more,
+ * because a new partition of that name may be placed in the copy's directory. */
 void directory_move_forget(struct open_log *o, struct msg *call);

@@ -19,13 +19,15 @@
 #include "broker/data/storage/log_dirs.h"
 
 struct epoch_writer;
-/* Opens the epoch journal. After an error, dirs->why has the message for the operator. */
+/* Opens the epoch journal, the node's file of the offsets at which leader epochs begin, and sets *out to its
+ * writer. After an error, dirs->why has the message for the operator. */
 enum err epoch_writer_new(struct node *node, struct log_dirs *dirs, const struct image *image,
                           struct epoch_writer **out);
 void epoch_writer_start(struct epoch_writer *w);
 /* Returns the serial number of the journal write that replicas are waiting for, or 0 if no replica waits. May
  * be called on any loop. */
 uint64_t epoch_writer_awaited(const struct epoch_writer *w);
-/* Call it only when no loop can ask for a write any more. */
+/* Stops writing the epoch journal, and completes `call` when the writer has stopped. Call it only when no
+ * event loop can ask for a write any more. */
 void epoch_writer_stop(struct epoch_writer *w, struct msg *call);
 void epoch_writer_drop(struct epoch_writer *w);

@@ -18,14 +18,16 @@ struct log_flush {
     struct list due;   /* linked while the log waits for the next flush of its directory */
     struct list timed; /* linked while the log waits for flush.ms to expire */
     struct list waits; /* the calls that wait for a flush (struct flush_wait.link), ordered by offset */
-    /* The open files that this log has added to dir_flush.n_files, and the directory that counts them. */
+    /* How many files this log keeps open until its next sync, and the index of the log directory that counts
+     * these files in dir_flush.n_files. */
     int n_files, files_dir;
-    bool running;   /* true while a running flush includes this log */
-    bool postponed; /* true if a flush became due while the log was reserved (jobs.h) */
+    bool running; /* true while a running flush includes this log */
+    /* True if a flush became due while other work, such as a truncation, had reserved the log (jobs.h). */
+    bool postponed;
 };
 
 struct flusher *flusher_new(struct store *st);
-/* Completes `call` when the flushes that are due have ended. */
+/* Stops the timer for flush.ms, and completes `call` when the flushes that are due have ended. */
 void flusher_stop(struct flusher *f, struct msg *call);
 void flusher_drop(struct flusher *f);
 
@@ -35,5 +37,6 @@ void flush_forget(struct open_log *o);
 /* Schedules a flush if the log's settings demand one. Call it after an append, and after a change of the
  * settings. */
 void flush_schedule(struct open_log *o);
-/* Call it when the log is no longer reserved (jobs.h), so that a postponed flush can run. */
+/* Schedules the log's flush if it was postponed because other work, such as a truncation, had reserved the
+ * log (jobs.h). Call it when that reservation has ended. */
 void flush_resume(struct open_log *o);

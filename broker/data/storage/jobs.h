@@ -73,7 +73,8 @@ typedef void (*write_done_fn)(struct write_job *job, enum err err);
 
 struct write_job {
     struct pool_job pool; /* the job's owner may use this field while the job isn't running */
-    /* The environment in which the borrowed logs run; NULL if the job has borrowed no log. */
+    /* The environment in which the thread pool uses the logs that this job has exclusive use of
+     * (write_job_borrow()); NULL if the job has no such log. */
     struct log_env *fork;
     VECTOR(struct open_log *) to_sync;
     /* Called for each log in `to_sync` after the sync, before `done`. May be NULL. */
@@ -88,13 +89,14 @@ struct write_job {
     int64_t sync_ns;
 };
 /* Adds a log to those that the job will sync. The job syncs what the log has now, while appends and reads go
- * on. Returns false, and adds nothing, if the log is reserved. */
+ * on. Returns false, and adds nothing, if other work has reserved the log for itself (store_reserve()). */
 bool write_job_add_sync(struct write_job *job, struct open_log *o, enum log_sync_how how);
-/* Gives the job exclusive use of `log` until the job's next run has ended (log/lend.h). Returns the log that
- * the job's `work` function may use. */
+/* Gives the job exclusive use of `log` (log/lend.h), until the job has been started with write_job_start()
+ * and has ended. Returns the log that the job's `work` function may use. */
 struct log *write_job_borrow(struct write_job *job, struct store *st, struct log *log);
-/* Starts the job. The thread pool syncs the logs that were added, and then calls `work`, which may be NULL.
- * When the loop has its logs back, `done` is called with the result of `work`. */
+/* Starts the job in the directory's queue for `kind`. The thread pool syncs the logs that
+ * write_job_add_sync() has added, and then calls `work`, which may be NULL. Afterwards the event loop may use
+ * the job's logs again, and `done` is called there with the result of `work`. */
 void write_job_start(struct write_job *job, struct store_dir *dir, enum dir_work kind, write_work_fn work,
                      write_done_fn done);
 
@@ -105,7 +107,8 @@ void write_job_start(struct write_job *job, struct store_dir *dir, enum dir_work
  * or truncating the log, reserves the log first. A reservation is granted when the jobs have ended and the
  * earlier reservations are released. A reservation cancels a running retention or compaction of the log
  * (tasks.h). */
-/* Returns false if no job may begin, because the log is reserved or a reservation waits. */
+/* Counts one more job of the thread pool as using the log's files, until store_job_end(). Returns false if no
+ * job may begin, because other work has exclusive use of the log, or waits for it (store_reserve()). */
 bool store_job_begin(struct open_log *o);
 void store_job_end(struct open_log *o);
 struct log_reservation {
@@ -123,7 +126,8 @@ void store_release(struct open_log *o);
  * job is skipped if the partition is deleted before the job's turn. */
 struct exclusive_job {
     enum dir_work queue;
-    /* Called on the loop once the log is reserved. If it returns false, `work` is skipped. May be NULL. */
+    /* Called on the log's event loop once the job has exclusive use of the log. If the callback returns
+     * false, `work` is skipped. May be NULL. */
     bool (*begin)(struct exclusive_job *job);
     enum err (*work)(struct exclusive_job *job, struct log *log); /* runs in the thread pool */
     /* Gets the result of `work`, or E_CANCELED if `work` was skipped. */

@@ -46,8 +46,8 @@ enum err log_dirs_check(struct log_dirs *all, struct io *io, const struct config
 /* In each directory, reserves disk space for metadata, or releases that space if the disk is full
  * (log/dir/reserve.h). */
 void log_dirs_update_reserves(struct node *node, const struct log_dirs *all);
-/* Does the same as log_dirs_update_reserves() for one directory. Each checkpoint calls it, in the thread
- * pool. */
+/* Reserves disk space for metadata in the directory `path`, or releases that space if the disk is full
+ * (log/dir/reserve.h). Each checkpoint calls this function, in the thread pool. */
 void log_dirs_update_reserve(struct node *node, const char *path);
 /* Notes a topic that has certainly been deleted, perhaps while this node was down. Call it before
  * log_dirs_find_partitions(), which deletes the topic's directories. */
@@ -65,7 +65,8 @@ enum err log_dirs_match_metadata(struct log_dirs *all, const struct image *image
 enum err log_dirs_mark_running(struct log_dirs *all);
 /* Returns true if any directory must be scanned after a power cut. May be called on any loop. */
 bool log_dirs_must_recover(const struct log_dirs *all);
-/* Marks a directory as in use, as log_dirs_mark_running() does, after the directory was scanned because of a
+/* Marks log.dirs[dir] as in use, after its partitions were scanned because of a power cut: removes the marker
+ * of a clean shutdown, and writes the kernel's current boot id. Does nothing for a directory that had no
  * power cut. Runs in the thread pool. */
 enum err log_dirs_mark_recovered(const struct log_dirs *all, int dir);
 /* Returns the broker epoch of `registered`, which is this broker's newest registration, if no record can have

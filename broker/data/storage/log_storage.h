@@ -32,25 +32,30 @@
 
 struct log_storage;
 
-/* The storage uses `dirs` until log_storage_drop(). After an error, dirs->why has the message for the
- * operator. */
+/* Creates the broker's storage in *out, and marks the log directories as in use. Fails if the directories
+ * have partitions although the metadata log was lost. The storage uses `dirs` until log_storage_drop(). After
+ * an error, dirs->why has the message for the operator. */
 enum err log_storage_new(struct node *node, struct loop *control, struct log_dirs *dirs,
                          const struct image *image, struct log_storage **out);
 void log_storage_add_loop(struct log_storage *s, struct serving_loop *owner);
 void log_storage_find_partitions(struct log_storage *s, const struct image *image);
-/* Call it after the loop has received its first metadata image. */
+/* Starts the background work on the logs of the event loop `owner`, such as retention, compaction and
+ * scrubbing. After a power cut, also scans all the loop's partitions. Call it after the loop has received its
+ * first metadata image. */
 void log_storage_start_on_loop(struct serving_loop *owner);
 void log_storage_registered(struct log_storage *s);
 void log_storage_stop_watching(struct log_storage *s, struct msg *call);
 void log_storage_stop(struct serving_loop *owner, struct msg *call);
-/* Marks the directories as closed cleanly. `broker_epoch` is 0 or less if the broker never registered.
- * `may_lack_records` says that the logs may still lack records because of an earlier crash. The next process
- * then skips the logs' recovery, but a leader election treats the logs as if the broker had been killed. */
+/* Marks the log directories as closed cleanly. `broker_epoch` is 0 or less if the broker never registered.
+ * `may_lack_records` says that the logs may still lack records because of an earlier crash. The broker's next
+ * start then skips the logs' recovery, but a leader election treats the logs as if the broker had been
+ * killed. */
 void log_storage_mark_clean(struct log_storage *s, int64_t broker_epoch, bool may_lack_records);
-void log_storage_drop(struct log_storage *s); /* Also frees the stores of all serving loops. */
+/* Frees the storage, including the stores of all serving loops. */
+void log_storage_drop(struct log_storage *s);
 
-/* Returns the previous broker epoch for this broker's registration: the epoch of the previous process if no
- * record can have been lost since, and otherwise -1. */
+/* Returns the previous broker epoch to send in this broker's registration. That is the epoch that the broker
+ * had before its restart if no record can have been lost since, and otherwise -1. */
 int64_t log_storage_previous_epoch(const struct log_storage *s);
 /* Returns the number of partitions that still have to be scanned after a power cut. May be called on any
  * loop. */

@@ -5,8 +5,9 @@
 #pragma once
 #include "broker/data/storage/directory_moves.h"
 
-/* Checks one partition of an AlterReplicaLogDirs request, and calls directory_move_start(). The caller must
- * have had the partition loaded (partitions.h). Completes `call` with the result in r->err. The errors are:
+/* Validates one partition of an AlterReplicaLogDirs request, and begins to move the replica to the directory
+ * r->dir (directory_move_start()). The caller must have had the partition loaded (partitions.h). Completes
+ * `call` with the result in r->err. The errors are:
  * - E_REPLICA_NOT_AVAILABLE, E_UNKNOWN_TOPIC_OR_PARTITION: this broker has no such replica. If it gets the
  *   replica later, it creates the replica in the requested directory.
  * - E_INVALID_REPLICA_ASSIGNMENT: the directory is cordoned.
@@ -21,11 +22,13 @@ struct found_copies *found_copies_new(struct store *st);
  * is copied. */
 void found_copies_add(struct found_copies *all, int dir, const char *name);
 bool found_copies_have(const struct found_copies *all, int dir, const char *replica_name);
-/* Called at the start if a replica has a second log, `name` in the directory `dir`. If that log is the copy
- * of a move, and a crash came while the copy was replacing the first log, renames the copy back to its
- * -future name and returns true. */
+/* Undoes the last step of a move between log directories that a crash has interrupted. The starting broker
+ * calls it if a replica has a second log, `name` in log.dirs[dir]. If that second log is the move's copy,
+ * which already had its final name, the function renames the copy back to its -future name and returns
+ * true. */
 bool found_copies_take_back(struct found_copies *all, int dir, const char *name);
-/* Continues the moves of all unfinished copies that the start has found. */
+/* Continues the moves between log directories whose unfinished copies (-future directories) the broker has
+ * found at its start. */
 void found_copies_resume(struct found_copies *all);
 void found_copies_stop(struct found_copies *all, struct msg *call);
 void found_copies_drop(struct found_copies *all);

@@ -10,17 +10,20 @@
 
 struct retention;
 struct retention *retention_new(struct store *st);
-/* Stops without removing all renamed files. The next start removes the files that are left. */
+/* Stops retention, and completes `call` when its jobs have ended. The files of deleted segments may still be
+ * waiting for their removal; the broker's next start removes them. */
 void retention_stop(struct retention *r, struct msg *call);
 void retention_drop(struct retention *r);
 
 /* If some of the log's segments are due for deletion, deletes them soon. That cancels a running compaction of
  * the log. */
 void retention_check(struct retention *r, struct open_log *o);
-/* Call it when the log is no longer reserved (jobs.h), so that a postponed deletion can run. */
+/* Checks the log for expired segments again, if their deletion was postponed because other work had reserved
+ * the log (jobs.h). Call it when that reservation has ended. */
 void retention_resume(struct open_log *o);
 void retention_forget(struct open_log *o);
 /* Starts the deletions of segments and the removals of files that are due in log.dirs[dir]. */
 void retention_continue(struct retention *r, int dir);
-/* Calls retention_continue() for all directories, because files may have been renamed for removal. */
+/* Starts the deletions of segments and the removals of files that are due in all log directories. Call it
+ * when segment files may have been renamed for removal. */
 void retention_files_renamed(struct retention *r);

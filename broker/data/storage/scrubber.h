@@ -31,13 +31,15 @@ struct stored_partition;
 enum scrub_queue { SCRUB_PASS, SCRUB_STARTS, SCRUB_REQUESTS, SCRUB_URGENT, SCRUB_QUEUES };
 
 struct scrubber *scrubber_new(struct store *st);
-/* Reads the file weir-scrub-checkpoint-LOOP. Call it on the control loop, before scrubber_start(). */
+/* Reads from the file weir-scrub-checkpoint-LOOP how far the check of all logs had come before the broker's
+ * restart. Call it on the control loop, before scrubber_start(). */
 void scrubber_load(struct scrubber *sc);
 void scrubber_start(struct scrubber *sc);
-void scrubber_configure(struct scrubber *sc); /* Call it when the settings may have changed. */
-/* Queues an urgent scrub of the log if the log was never scanned, or if the last process has crashed. Call it
- * when the log was loaded, or has come back from a job in the thread pool. Once the log is scanned, the
- * callback store_ops.log_synced runs. */
+/* Applies a changed log.scrub.interval.ms. Call it when the settings may have changed. */
+void scrubber_configure(struct scrubber *sc);
+/* Queues an urgent check of the log for damage, if the log was never scanned, or if the broker has just
+ * restarted after a crash. Call it when the log was loaded, or has come back from a job in the thread pool.
+ * Once the log is scanned, the callback store_ops.log_synced runs. */
 void scrubber_check_log(struct scrubber *sc, struct stored_partition *s, bool after_crash);
 void scrubber_forget(struct scrubber *sc, struct stored_partition *s);
 void scrubber_stop(struct scrubber *sc, struct msg *call);
@@ -57,7 +59,9 @@ struct scrub_result {
 };
 struct scrub_status {
     bool pending;
-    bool is_start_pending; /* true while the check that store_check_start() has asked for isn't done */
+    /* True while the check for missing first segments, which store_check_start() has asked for, isn't
+     * done. */
+    bool is_start_pending;
     int64_t bytes_left;
     /* The damaged offsets before the log's first readable batch (log_missing_start()). */
     struct offset_range missing_start;
@@ -70,9 +74,10 @@ struct scrub_status store_scrub_status(const struct store *st, struct slice topi
 
 struct scrub_numbers {
     uint64_t bytes; /* bytes that this process has checked */
-    /* How many stretches had damage that the scrubber has repaired from the page cache. */
+    /* How many pieces of segments were damaged on the disk, and were repaired by the scrubber from the page
+     * cache. */
     uint64_t restored;
-    int64_t completed_ms; /* when a pass over all logs last ended; 0 if no pass has ended yet */
+    int64_t completed_ms; /* when the scrubber last finished checking all logs; 0 if it never has */
 };
 struct scrub_numbers store_scrub_numbers(const struct store *st);
 
@@ -80,9 +85,9 @@ struct scrub_numbers store_scrub_numbers(const struct store *st);
 
 struct scrub_pace {
     int64_t interval_ms;
-    int64_t time_left_ms; /* the time until the pass should end */
+    int64_t time_left_ms; /* the time until the current check of all logs should end */
     int64_t bytes;        /* the size of all logs together */
-    int64_t bytes_left;   /* the bytes that this pass still has to read */
+    int64_t bytes_left;   /* the bytes that the current check of all logs still has to read */
 };
 /* Returns how long to pause after scrubbing `bytes`, so that the pass over all logs ends on time. A pass that
  * is late, because the node was down, goes at most twice as fast as usual. */

@@ -23,16 +23,20 @@
 
 struct set_aside_files;
 
-/* The array `queues` has DIR_WORK_KINDS job queues for each directory. Call it on the control loop. */
+/* Creates the state for counting and deleting the files in which replicas have saved truncated records. The
+ * array `queues` has DIR_WORK_KINDS job queues for each directory. Call it on the control loop. */
 struct set_aside_files *set_aside_files_new(struct node *node, const struct log_dirs *dirs,
                                             struct pool_queue *queues);
 void set_aside_files_start(struct set_aside_files *all);
 void set_aside_files_stop(struct set_aside_files *all, struct msg *call);
 void set_aside_files_drop(struct set_aside_files *all);
 
-/* These three functions may be called on any thread. The first notes that the log directory `dir` has a new
- * file or directory to count. */
+/* set_aside_files_note_added() has the log directory `dir` checked again, because it has a new file of
+ * truncated records or a new stray directory to count. set_aside_files_note_deleted_topic() has a deleted
+ * topic's files of truncated records removed. Both functions, and set_aside_files_committed_bytes(), may be
+ * called on any thread. */
 void set_aside_files_note_added(struct set_aside_files *all, const char *dir);
 void set_aside_files_note_deleted_topic(struct set_aside_files *all);
-/* Returns the bytes of committed records that were set aside in log.dirs[dir], as of the last check. */
+/* Returns the bytes of committed records that replicas have truncated and saved in separate files in
+ * log.dirs[dir], as of the last check. */
 int64_t set_aside_files_committed_bytes(const struct set_aside_files *all, int dir);

@@ -20,7 +20,8 @@ struct stored_partition;
 /* The partitions of one serving loop whose lines in one directory's checkpoint files are out of date, and the
  * calls that wait for a new checkpoint. Checkpoints are numbered from 1. */
 struct stale_rows {
-    /* For each partition, the number of the first checkpoint that replaces the partition's stale rows. */
+    /* For each partition with outdated lines in the checkpoint files, the number of the first checkpoint that
+     * replaces these lines. */
     struct checkpoint replaced_by;
     int64_t needed; /* the highest number in `replaced_by` */
     /* The numbers of the last checkpoint that has begun, and of the last checkpoint that was saved. */
@@ -31,8 +32,8 @@ struct stale_rows {
 
 /* Marks the partition's lines in the checkpoint files of all directories as out of date. */
 void stale_rows_add(struct store *st, struct slice topic, int32_t index);
-/* Calls stale_rows_add() for the partition `s` if a checkpoint has been given a log start offset above
- * `start`, or a recovery point above `recovery_point`. */
+/* Marks the lines of the partition `s` in the checkpoint files as out of date, if these lines may have a log
+ * start offset above `start`, or a recovery point above `recovery_point`. */
 void stale_rows_add_above(struct store *st, const struct stored_partition *s, int64_t start,
                           int64_t recovery_point);
 bool stale_rows_have(const struct store *st, int dir, const struct stored_partition *s);
@@ -41,7 +42,10 @@ bool stale_rows_have(const struct store *st, int dir, const struct stored_partit
  * stops. */
 void stale_rows_replace(struct store *st, int dir, const struct stored_partition *s, struct msg *call);
 
-/* Call it before this loop adds its first line to a new checkpoint. */
+/* Notes that a new checkpoint of the directory begins. That checkpoint replaces all lines of the checkpoint
+ * files that are marked as out of date so far. So the calls that are waiting now are completed when it ends
+ * (stale_rows_end_checkpoint()), and later calls wait for the next checkpoint. Call it before this event loop
+ * adds its first partition's offsets to the new checkpoint. */
 void stale_rows_begin_checkpoint(struct stale_rows *r);
 void stale_rows_end_checkpoint(struct stale_rows *r, bool saved);
 void stale_rows_stop(struct stale_rows *r);

@@ -29,8 +29,8 @@ struct partition;
 /* Says which of the other replicas, or the backup, has copied the least of a log. Compaction keeps the
  * tombstones that this copy still lacks. Only a leader knows which copy is the slowest. */
 struct slowest_copy {
-    /* The offset up to which the log is copied; INT64_MAX if no tombstone has to wait
-     * (log/clean/purges.h). */
+    /* The offset up to which the slowest replica, or the backup, has copied the log; INT64_MAX if compaction
+     * needn't keep any tombstone for them (log/clean/purges.h). */
     int64_t end;
     int32_t broker; /* the broker of the slowest replica; -1 if there is none, or if it isn't known */
     bool is_backup;
@@ -60,9 +60,9 @@ void store_set_ops(struct store *st, const struct store_ops *ops);
 
 /* ---- loading (loading.c) ---- */
 
-/* To load a partition, the thread pool reads the partition's files, and scans them if the last process didn't
- * close the log. Then the callback store_ops.loaded runs. For a partition that has no files, the callback
- * runs at once, inside the following functions. */
+/* To load a partition, the thread pool reads the partition's files, and scans them if the broker didn't close
+ * the log before its restart. Then the callback store_ops.loaded runs. For a partition that has no files, the
+ * callback runs at once, inside store_try_load(), store_prepare() or store_load_later(). */
 
 /* Loads the partition if that needs no work in the thread pool. Returns false if the pool would have to load
  * the partition. Returns true if the partition is loaded now, and also if it is offline. */
@@ -85,11 +85,12 @@ bool store_has_failed(struct store *st, const struct image_topic *topic, int32_t
 void open_log_set_user(struct open_log *o, struct partition *user);
 /* Returns the replica that uses the log, or NULL if the partition was removed. */
 struct partition *open_log_user(const struct open_log *o);
-/* The result is valid until a move replaces the log (store_ops.log_replaced). */
+/* Returns the partition's log. The pointer is valid until a move to another directory replaces the log
+ * (store_ops.log_replaced). */
 struct log *open_log_current(const struct open_log *o);
 int64_t open_log_checkpointed_hw(const struct open_log *o);
-/* Returns true if the last process has stopped cleanly in the log's directory, and knew that its logs lacked
- * no records. */
+/* Returns true if, before its restart, the broker has shut the log's directory down cleanly, and knew then
+ * that its logs lacked no records. */
 bool store_was_closed_cleanly(const struct store *st, const struct open_log *o);
 struct uuid store_dir_id(const struct store *st, const struct open_log *o);
 
@@ -103,13 +104,14 @@ void store_appended(struct store *st, struct open_log *o);
  * when these records are on disk, or the sync has failed, or the log was removed. */
 void store_flush(struct store *st, struct open_log *o, struct msg *call);
 bool store_is_flushing(const struct store *st);
-/* With log.durable, an append keeps a file open until the file is synced. Returns true if the log's directory
- * has fewer than `spare` file descriptors left for that. Only then may you call store_await_files(), which
- * completes `call` after the directory's next sync. */
+/* With log.durable, an append keeps a file open until the file is synced. store_lacks_files() returns true if
+ * the log's directory has fewer than `spare` file descriptors left for that. Only then may you call
+ * store_await_files(), which completes `call` after the directory's next sync. */
 bool store_lacks_files(const struct store *st, const struct open_log *o, int spare);
 void store_await_files(struct store *st, const struct open_log *o, struct msg *call);
-/* Call it after the log was truncated. Completes `call` when the checkpoint files have no offset beyond what
- * is left of the log (stale_rows.h). */
+/* Has the checkpoint files rewritten if they have offsets beyond what a truncation has left of the log
+ * (stale_rows.h). Completes `call` when the files have no such offset. Call it after the log was
+ * truncated. */
 void store_truncated(struct store *st, struct open_log *o, struct msg *call);
 /* Returns how many bytes of truncated records may still be saved in the log's directory, as the argument for
  * log_set_aside(). */
@@ -124,16 +126,19 @@ void store_check_retention(struct open_log *o);
 int64_t store_compacted_below(const struct store *st, const struct open_log *o);
 /* Keeps any compaction of the log from beginning during the next `ms` milliseconds. */
 void store_hold_compaction(struct store *st, struct open_log *o, int64_t ms);
-/* While `is_on` is set, no retention or compaction begins in this store. Only during such a hold may you call
- * store_await_removals(), which completes `call` when the hold ends. */
+/* store_hold_removals() pauses retention and compaction: while `is_on` is set, neither begins in this store.
+ * Only during such a pause may you call store_await_removals(), which completes `call` when the pause
+ * ends. */
 void store_hold_removals(struct store *st, bool is_on);
 bool store_holds_removals(const struct store *st);
 void store_await_removals(struct store *st, struct msg *call);
 /* Counts how often a log's segments were changed since the log was loaded. The counts continue when the log
  * moves to another directory. */
 struct log_changes {
-    uint32_t compactions;          /* compactions that have begun */
-    uint32_t rewrites, amendments; /* the counts of log_rewrites() and log_amendments() in log/log.h */
+    uint32_t compactions; /* compactions that have begun */
+    /* How often compaction or a repair has replaced segments, and how many repairs may have changed which
+     * batches the log has (log_rewrites() and log_amendments()). */
+    uint32_t rewrites, amendments;
 };
 struct log_changes open_log_changes(const struct open_log *o);
 /* Syncs and closes all logs, waits for the running deletions, and then completes `call`. Call it after
@@ -152,10 +157,12 @@ struct epochs_write {
     struct list link;
     int64_t image_offset;
 };
-/* Replaces the partition's entry in the epoch journal by write->epochs, and then calls `done` with
- * write->call. Writes end in the order in which they began. */
+/* Stores the leader epochs write->epochs, with their start offsets, as the partition's new entry in the
+ * node's epoch journal on disk. Then calls `done` with write->call. Writes end in the order in which they
+ * began. */
 void store_write_epochs(struct store *st, struct epochs_write *write, msg_fn done);
-/* Returns true if replicas have waited too long for a write of the epoch journal (dir_watch.h). */
+/* Returns true if replicas have waited too long for a write of the epoch journal, the file that stores where
+ * leader epochs begin (dir_watch.h). */
 bool store_is_journal_blocked(const struct store *st);
 /* Adds to `out` the leader epochs that the epoch journal had for the partition when the node started, if it
  * had any. */
@@ -163,8 +170,8 @@ void store_find_epochs(const struct store *st, const struct partition_id *id, st
 
 /* ---- reading (reading.c) ---- */
 
-/* Returns the origin (jobs.h) with which the thread pool reads ranges of this log. The origin lives as long
- * as the store. */
+/* Returns the job queue and callbacks (an origin, jobs.h) with which the thread pool reads from this log's
+ * files. The origin lives as long as the store. */
 struct range_origin *open_log_origin(const struct open_log *o);
 /* Returns true while the thread pool rebuilds an index of the log. A read that finds a wrong index starts the
  * rebuild, and returns E_PENDING. store_prepare() waits until the rebuild has ended. */
@@ -190,8 +197,8 @@ void store_set_aside(struct store *st, const struct image_topic *topic, int32_t 
 
 /* ---- stray directories; on the first serving loop. `dir` is an index in log.dirs ---- */
 
-/* A callback that gets the names of all -stray directories in one log directory, after each check of
- * set_aside_files.h. The names are valid only during the callback. */
+/* A callback that gets the names of all directories ending in -stray in log.dirs[dir], each time that
+ * set_aside_files.h has listed that log directory. The names are valid only during the callback. */
 typedef void (*strays_listed_fn)(void *arg, int dir, const char *const *names, int n);
 void store_watch_strays(struct store *st, strays_listed_fn listed, void *arg);
 void store_list_strays_again(struct store *st, int dir);

@@ -35,14 +35,16 @@ struct store_dir {
     bool close_failed;
     bool changed; /* true if a log here may have changed since the directory's last checkpoint began */
     struct stale_rows stale_rows;
-    /* Set when this loop knows of the directory's failure, or when another loop has posted the message
-     * `failure` to tell it. */
+    /* Set when this event loop knows that the directory has failed, or when another event loop has posted the
+     * message `failure` to tell this loop. */
     atomic_flag failure_known;
     struct msg failure;
     /* The partitions that wait to be loaded in the background (stored_partition.backlog). */
     struct list backlog;
-    int n_from_backlog;    /* loads that have left `backlog` and are still running */
-    struct list unloading; /* reserved logs that wait for a job of unloading.c */
+    int n_from_backlog; /* loads that have left `backlog` and are still running */
+    /* Logs that nothing else may use any more, and that wait for a job of unloading.c to close them, delete
+     * them, or rename them to -stray. */
+    struct list unloading;
     int n_unload_jobs;
     struct msg start_unloading;
     bool unloading_posted;
@@ -56,7 +58,7 @@ struct stored_partition {
     struct slice topic; /* the topic's name, which is the beginning of `name` */
     int32_t index;
     int dir; /* the partition's log directory, as an index in log.dirs */
-    /* True if the partition got its directory since this start, and was never loaded. */
+    /* True if the partition got its directory since the broker's start, and was never loaded. */
     bool fresh;
     bool closed;            /* true if store_close() has closed the log */
     bool retention_due;     /* true if maintenance.c waits for the log to be loaded, to apply retention */
@@ -64,7 +66,9 @@ struct stored_partition {
     int64_t start;          /* while the log is open, the log start offset that the checkpoint file has */
     int64_t hw;
     struct manifest_tip tip;
-    struct open_log *open; /* NULL if the log isn't loaded; then the offsets above are current */
+    /* The partition's open log. NULL if the log isn't loaded; then `recovery_point`, `start` and `hw` are
+     * current. */
+    struct open_log *open;
     /* Set instead of `open` while the log's load is running, or after the load has failed. */
     struct open_log *opening;
     struct list backlog;
@@ -86,17 +90,21 @@ struct open_log {
     /* The topic's log settings; NULL if the topic has none of its own, so that store.defaults apply. */
     struct log_config *own_config;
     bool load_failed;
-    bool reindexing;             /* true while the thread pool rebuilds an index; reading.c changes it */
-    bool retention_postponed;    /* true if retention waits until the log is no longer reserved */
-    bool appended;               /* true if the log was appended to since the last check of maintenance.c */
-    int n_jobs;                  /* jobs between store_job_begin() and store_job_end() */
+    bool reindexing; /* true while the thread pool rebuilds an index; reading.c changes it */
+    /* True if retention waits until other work has given up its exclusive use of the log (jobs.h). */
+    bool retention_postponed;
+    bool appended; /* true if the log was appended to since the last check of maintenance.c */
+    /* The jobs of the thread pool that use the log's files (store_job_begin()). */
+    int n_jobs;
     const int64_t *truncates_to; /* the offset of a pending truncation; NULL if no truncation is pending */
-    struct list reservations;    /* the log's reservations (jobs.h); the first is granted when n_jobs is 0 */
-    struct store_task *task;     /* the running task, such as a compaction, or NULL; tasks.c changes it */
-    struct list to_retain;       /* linked while the log waits in the queue of retention.c */
-    struct log_flush flush;      /* flush.c changes it */
+    /* The requests for exclusive use of the log (jobs.h); the first request is granted when n_jobs is 0. */
+    struct list reservations;
+    struct store_task *task; /* the running task, such as a compaction, or NULL; tasks.c changes it */
+    struct list to_retain;   /* linked while the log waits in the queue of retention.c */
+    struct log_flush flush;  /* flush.c changes it */
     struct log_write_back write_back;
-    /* The changes that `log` doesn't count itself; cleaner.c changes this field too. */
+    /* The counts of changed segments that `log` doesn't keep itself, such as those from before a move to
+     * another directory. cleaner.c changes this field too. */
     struct log_changes changes;
     /* The log's move to another directory, or NULL; directory_moves.c changes it. */
     struct directory_move *move;
@@ -117,7 +125,8 @@ struct named_dir {
 
 struct store {
     struct log_storage *storage;
-    /* Shared by the whole node; log_storage.c sets this field and the next three. */
+    /* `watch`, `checkpointer`, `epoch_writer` and `set_aside` are shared by the whole node; log_storage.c
+     * sets these fields. */
     struct dir_watch *watch;
     struct checkpointer *checkpointer;
     struct epoch_writer *epoch_writer;
@@ -130,8 +139,8 @@ struct store {
     struct log_env *env;
     struct store_dir *dirs; /* in the order of log.dirs */
     int n_dirs;
-    /* `ignores_case` is as in struct log_dirs; `has_logged_case` is true once a clash of two topics' names
-     * was logged. */
+    /* `ignores_case` is true if a log directory's file system ignores the case of letters in names.
+     * `has_logged_case` is true once a resulting clash of two topics' names was logged. */
     bool ignores_case, has_logged_case;
     /* True if a log directory couldn't be read at the start (store_mark_dir_unlisted()). */
     bool unlisted;
@@ -169,7 +178,8 @@ static inline struct store_dir *open_log_dir(const struct open_log *o)
 
 struct store *store_new(struct log_storage *storage, struct serving_loop *owner, const struct log_dirs *dirs,
                         struct pool_queue *queues);
-void store_drop(struct store *st); /* Call it after the store's loop has ended. */
+/* Frees the store, whose logs must all be closed. Call it after the store's event loop has ended. */
+void store_drop(struct store *st);
 
 /* ---- directories ---- */
 
@@ -184,12 +194,13 @@ void store_mark_dir_unlisted(struct store *st, int dir);
 /* Returns true if the directory may be marked as shut down cleanly, and false if the next start has to scan
  * it. Call it after all logs were closed. */
 bool store_dir_is_clean(const struct store *st, int dir);
-int store_files_max(const struct store *st); /* Returns how many file descriptors this loop's logs may use. */
+/* Returns how many file descriptors the logs of this event loop may use. */
+int store_files_max(const struct store *st);
 
 /* ---- partitions ---- */
 
-/* Adds a partition that the start has found on disk. `rows` has the partition's offset from each checkpoint
- * file, or -1 where a file has none. Returns false if the store knows the partition already. */
+/* Adds a partition that the starting broker has found on disk. `rows` has the partition's offset from each
+ * checkpoint file, or -1 where a file has none. Returns false if the store knows the partition already. */
 bool store_add_found(struct store *st, int dir, const char *name, const int64_t rows[ROWS_KINDS]);
 void store_add_unclaimed(struct store *st, int dir, struct slice name);
 /* Returns NULL if the store doesn't have the partition. */
@@ -205,7 +216,8 @@ struct stored_partition *store_place(struct store *st, const struct image_topic 
 void store_place_in(struct store *st, struct slice topic, int32_t index, int dir);
 /* Removes the partition from the store. The caller frees `s`. */
 void store_forget(struct store *st, struct stored_partition *s);
-/* Iterates over the open logs, but skips those that have failed or that a job has borrowed (jobs.h). */
+/* Returns the store's next open log from the position *at on, or NULL at the end. Skips the logs that have
+ * failed, or of which a job in the thread pool has exclusive use (jobs.h). */
 struct open_log *store_next_open(const struct store *st, uint32_t *at);
 /* Ends a move: from now on the partition uses the log `copy`, which lies in the directory `dir`. The caller
  * deletes the old log. */
@@ -214,8 +226,8 @@ void store_replace_log(struct store *st, struct open_log *o, struct log *copy, i
 /* ---- loading.c ---- */
 
 struct open_log *open_log_new(struct store *st, struct stored_partition *s, const struct image_topic *topic);
-/* Calls store_load_later() for the partition `s` and returns its result. Returns false if `s` is NULL, was
- * never written, or isn't in the metadata. */
+/* Starts to load the log of the partition `s` in the background (store_load_later()), and returns true if
+ * there is a load to wait for. Returns false if `s` is NULL, was never written, or isn't in the metadata. */
 bool store_load_files_later(struct store *st, const struct stored_partition *s);
 void store_leave_backlog(struct store *st, struct stored_partition *s);
 void store_stop_loading(struct store *st);
@@ -246,8 +258,8 @@ struct dir_rows {
     struct bytes tips;
 };
 
-/* Returns true if a log in the directory, or a line of its checkpoint files, may have changed since the last
- * call. */
+/* Begins a checkpoint of log.dirs[dir] on this event loop. Returns true if the checkpoint has work to do,
+ * because a log in the directory, or a line of its checkpoint files, may have changed since the last call. */
 bool store_begin_checkpoint(struct store *st, int dir);
 /* Adds the checkpoint lines of up to `max` partitions to `rows`, from the position *at on. Returns true if
  * more partitions are left. `saved` says that the lines that were last added for this directory have been

@@ -32,7 +32,8 @@ struct fetch_reserve {
 struct throttles {
     struct throttle leader;   /* for followers that copy from this broker */
     struct throttle follower; /* for copying from leaders */
-    /* Like `leader` and `follower`, but for the replicas that the balancer moves. */
+    /* For the replicas that the balancer moves: `backlog_out` throttles followers that copy from this broker,
+     * and `backlog_in` throttles copying from leaders. */
     struct throttle backlog_out, backlog_in;
     struct throttle directories; /* for copying between log directories */
     struct throttle cleaner;     /* for compaction */

@@ -44,11 +44,12 @@ struct write_back_numbers write_back_numbers(const struct store *st, int dir);
 struct log_write_back {
     struct dir_writer *writer; /* NULL if the log has no unwritten bytes */
     struct list link;
-    int64_t bytes; /* the bytes that this log has added to the backlog of `writer` */
+    int64_t bytes; /* this log's unwritten bytes that are counted in the directory's total in `writer` */
     int64_t since; /* when the log was put into the list of `link` */
 };
 
-/* Allocates the counters that all loops share, one for each directory. Free the result with heap_free(). */
+/* Allocates the counters of unwritten bytes that all event loops share, one for each log directory. Free the
+ * result with heap_free(). */
 struct shared_backlog *shared_backlogs_new(struct heap *heap, int n_dirs);
 struct write_back *write_back_new(struct store *st, struct shared_backlog *backlogs);
 void write_back_stop(struct write_back *w, struct msg *call);

@@ -16,9 +16,9 @@
 #include "broker/data/replica/replication.h"
 #include "broker/data/storage/tasks.h"
 
-/* For this many failed rounds, about 3 s, a repair waits until the leader has confirmed that the other
- * replicas' logs match its own. A replica that isn't confirmed by then may itself be waiting until this log
- * is verified. */
+/* For this many failed attempts (rounds), about 3 s, a repair waits until the leader has confirmed that the
+ * other replicas' logs match the leader's log. After that the repair stops waiting, because a replica that
+ * isn't confirmed by then may itself be waiting until this log is verified. */
 enum { AGREEMENT_ROUNDS = 6 };
 enum { PIECE_BYTES = 1 << 20 }; /* the size of one read from another replica */
 
@@ -28,21 +28,24 @@ enum repair_obstacle { OBSTACLE_NONE, OBSTACLE_NO_SPACE, OBSTACLE_NO_SOURCE };
 
 struct round_options {
     struct offset_range skip; /* the offsets that the operator has given up as lost; normally empty */
-    int n_failed;             /* the rounds that have failed since anything has changed */
-    bool is_retry;            /* true if one of these failed rounds ran to its end without an interruption */
+    int n_failed;             /* how many attempts to repair the replica have failed since anything changed */
+    /* True if one of the `n_failed` failed attempts ran to its end without an interruption. */
+    bool is_retry;
     /* True if this replica has given up its leadership because of this damage, and leads again. */
     bool is_reelected;
-    /* True if the round must ask the leader to check a batch (repair_alert_leader()). */
+    /* True if this attempt must ask the leader to check a batch that the leader has sent with a wrong CRC
+     * (repair_alert_leader()). */
     bool alerts_leader;
-    /* For an unverified log. */
+    /* The remaining fields apply only to an unverified log, which no manifest proves complete. */
     int64_t scanned_end; /* the log's end offset when its scan ended; -1 if the scan hasn't ended */
     /* The batches before this offset are known to equal those of a verified replica. */
     int64_t checked_below;
-    /* Earlier rounds have already saved the records before this offset in a separate file. */
+    /* Earlier attempts have already saved the records before this offset in a separate file. */
     int64_t set_aside_below;
-    bool may_copy;      /* true if this round may copy the log, which may take hours */
+    /* True if this attempt may copy the whole log from another replica, which may take hours. */
+    bool may_copy;
     bool has_timed_out; /* true if log.verification.timeout.ms has passed */
-    int n_silent;       /* the number of replicas that haven't answered during that timeout */
+    int n_silent;       /* the number of replicas that haven't answered within log.verification.timeout.ms */
 };
 
 struct round_result {
@@ -53,14 +56,16 @@ struct round_result {
     bool has_progressed;
     bool was_costly; /* true if a try to rewrite a segment has failed */
     enum repair_obstacle obstacle;
-    /* For an unverified log. */
-    /* New values for the fields of round_options; 0 if they haven't changed. */
+    /* The remaining fields apply only to an unverified log, which no manifest proves complete. */
+    /* New values for the fields of the same names in struct round_options, for the next attempt; 0 if they
+     * haven't changed. */
     int64_t checked_below, set_aside_below;
     bool wants_copy;
-    /* True if followers may rely on the log: it is scanned, and the running replicas have had time to reveal
-     * a hole. */
+    /* True if followers may rely on this unverified log: the log is scanned, and the running replicas have
+     * had time to reveal that records are missing from it. */
     bool may_be_followed;
-    /* True if the round has asked the other replicas, so that `n_silent` and `better` are set. */
+    /* True if this attempt has asked the other replicas about their logs, so that `n_silent` and `better` are
+     * set. */
     bool has_asked;
     int n_silent;
     struct better_logs better;
@@ -79,11 +84,12 @@ struct repair_round {
     bool is_task_running;
     struct unverified_round unverified;
     struct repair_case repair;
-    /* The next four fields describe the next try to rewrite segments. */
+    /* `order`, `sources`, `sets_aside` and `generation` describe the next try to rewrite segments. */
     struct repair_order order;
     int32_t sources[REPLICAS_MAX];
     bool sets_aside; /* true if the replaced segments are first saved in a separate file */
-    /* The source's count of rewritten segments, to notice a compaction there; -1 if not known yet. */
+    /* How often the replica that supplies the batches has rewritten segments, to notice a compaction there;
+     * -1 if not known yet. */
     int64_t generation;
 
     /* ---- repair_round.c's own ---- */
@@ -103,14 +109,17 @@ void repair_round_init(struct repair_round *r, struct partitions *ps, void (*don
 /* Begins one attempt to repair or verify the replica `p`. The round's callback `done` may run inside this
  * call. */
 void repair_round_begin(struct repair_round *r, struct partition *p, const struct round_options *options);
-/* Call it when the round's partition is removed. The round then ends soon. */
+/* Detaches the running attempt at a repair (the round) from its partition, and cancels the round's task. The
+ * round then ends soon. Call it when the partition is removed. */
 void repair_round_forget_partition(struct repair_round *r);
-/* Call it after repair_round_forget_partition(). */
+/* Stops the repair's reads from other replicas for good, and then completes `call`. If an attempt (a round)
+ * is running, call repair_round_forget_partition() first. */
 void repair_round_stop(struct repair_round *r, struct msg *call);
 
 /* ---- between repair_round.c and unverified.c ---- */
 
-/* Returns the round's partition, or NULL if the round has to end. */
+/* Returns the partition that this attempt (round) repairs. Returns NULL if the attempt has to end: the
+ * partition is gone, has a new leader epoch, or its log was truncated or can't be used now. */
 struct partition *round_partition(const struct repair_round *r);
 void round_postpone(struct repair_round *r);
 void round_start_task(struct repair_round *r, struct store_task task);
@@ -118,8 +127,9 @@ void round_start_task(struct repair_round *r, struct store_task task);
  * answers. For a log without damage, then calls unverified_on_replicas_asked(). */
 void round_ask_replicas(struct repair_round *r, struct offset_range offsets, int64_t wanted);
 void round_start_pass(struct repair_round *r);
-/* Call it after each read from the source replica of r->order. Returns false if that replica no longer
- * qualifies as a source, or if its log has been compacted since the previous read. */
+/* Returns true if the repair may go on copying from the replica that has just answered a read (r->reader).
+ * Returns false if that replica no longer qualifies as a source for r->order, or if whole segments are being
+ * copied and that replica has rewritten a segment since the previous read. Call it after each read. */
 bool round_accept_source(struct repair_round *r);
 /* Counts `bytes` against log.repair.io.max.bytes.per.second. Returns for how many nanoseconds the round has
  * to pause. */

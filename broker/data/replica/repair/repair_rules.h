@@ -36,12 +36,17 @@ struct replica_facts {
     bool has_answered; /* if false, the fields below are zero */
     /* True if the replica leads, or if the leader has found that the replica's log matches its own. */
     bool agrees;
-    /* Why the replica's log is unverified; DOUBT_FROM_KAFKA if the replica runs Kafka. */
+    /* Why no manifest proves the replica's log complete, if none does; DOUBT_FROM_KAFKA if the replica runs
+     * Kafka. */
     enum log_doubt doubt;
     bool is_damaged, may_be_compacted;
-    bool is_repairing;  /* the replica's own partition_is_repairing() */
-    bool has_offset;    /* true if the offset is within the replica's log, and isn't damaged */
-    bool has_gap;       /* true if `has_offset` is set, but no batch has the offset */
+    /* True if the replica is damaged too, and its own repair may still find records
+     * (partition_is_repairing()). */
+    bool is_repairing;
+    bool has_offset; /* True if the requested offset is within the replica's log, and isn't damaged. */
+    /* True if the requested offset is within the replica's log and undamaged, but no batch has it, as after
+     * compaction. */
+    bool has_gap;
     bool may_take_over; /* true if the metadata has the replica in the ISR or the ELR */
     int64_t start;      /* the replica's log start offset; -1 if not known */
     int64_t end;        /* the replica's log end offset; INT64_MAX if not known, as with Kafka */
@@ -65,12 +70,15 @@ struct repair_case {
     int64_t hw;
     /* The offsets to repair: the damaged segment, or a gap in an unverified log. */
     struct offset_range offsets;
-    /* The offsets that recovery has found beyond the manifest after a crash (log/manifest.h). */
+    /* The offsets of the newest batches, which recovery after a crash has found in the log, but which the
+     * manifest's checksums don't cover (log/manifest.h). */
     struct offset_range recovered_tail;
     int64_t damage_end; /* the offset at which the log's last damage ends */
-    /* The offsets that the operator has given up, if they include damage of this segment. */
+    /* The offsets that the operator has given up as lost for good (`weir scrub --skip`), if they include
+     * damage of the segment being repaired. */
     struct offset_range skip;
-    /* True while it is worth waiting for the leader to confirm that other replicas' logs match its own. */
+    /* True while the repair should still wait for the leader to confirm that the other replicas' logs match
+     * the leader's log. */
     bool awaits_agreement;
     /* True if this replica has given up its leadership because of this damage, and leads again. */
     bool is_reelected;
@@ -95,8 +103,8 @@ int64_t repair_find_deleted_end(const struct repair_case *c);
 bool repair_choose(const struct repair_case *c, struct repair_attempts *a, struct repair_order *order,
                    int32_t *sources);
 void repair_note_failure(struct repair_attempts *a, enum repair_outcome outcome);
-/* Call it when repair_choose() has nothing left to try. Returns true if a later attempt may succeed without
- * the operator's help. */
+/* Returns true if a later attempt to repair the segment may succeed without the operator's help, for example
+ * because a replica hasn't answered yet. Call it when repair_choose() has no method left to try. */
 bool repair_may_succeed_later(const struct repair_case *c, const struct repair_attempts *a);
 /* Returns true if the replica `source` qualifies to supply batches for `order`. A running repair calls it
  * again, to notice a source that no longer qualifies. */

@@ -30,6 +30,7 @@ struct served_read {
     bool has_prepared;
 };
 
-/* Serves one ReadReplica on the partition's loop. The `state` of the shard's scatter must be a struct
- * served_read. */
+/* Serves a ReadReplica request, with which another broker reads this replica to repair or verify its own.
+ * Runs on the partition's event loop. shard->scatter->state must point to a struct served_read, which has the
+ * request and gets the response. */
 void replica_serve_read(struct shard *shard);

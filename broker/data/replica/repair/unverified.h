@@ -25,14 +25,16 @@ struct unverified_round {
     /* The offsets of the segment that is being compared with the other replica's log. */
     struct offset_range segment;
     uint32_t own_crc, source_crc;
-    int64_t offset;   /* `source_crc` covers the segment's batches before this offset */
-    int64_t rewrites; /* the result of log_rewrites() when the copy began */
+    /* The other replica's checksum, `source_crc`, covers the segment's batches before this offset. */
+    int64_t offset;
+    int64_t rewrites; /* how often segments had been replaced (log_rewrites()) when the copy began */
     struct timer pause;
 };
 
 void unverified_begin_round(struct repair_round *r);
 void unverified_on_replicas_asked(struct repair_round *r);
-/* Notes in r->result whether other replicas have more trustworthy logs than this unverified log. The repair
- * of a damaged unverified log calls this too, because the replica that it copies from may first have to catch
+/* Notes in r->result whether other replicas have more trustworthy logs than the log of `p`, which no manifest
+ * proves complete. Uses the answers that the other replicas have already given to `r`. The repair of a
+ * damaged unverified log calls this too, because the replica that it copies from may first have to catch
  * up. */
 void unverified_note_better_logs(struct repair_round *r, const struct partition *p);

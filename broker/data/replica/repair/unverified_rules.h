@@ -36,11 +36,12 @@ struct unverified_case {
     int64_t checked_below; /* the batches before this offset are known to equal those of a verified replica */
     int64_t gaps_end;      /* the log has no gap from this offset on (log_gaps_end()) */
 
-    /* The remaining fields are for finding holes (rule 1). */
+    /* The remaining fields are for finding holes: offsets whose records have gone missing from the log (rule
+     * 1). */
     struct offset_range gap;       /* the first gap that compaction can't explain; empty if there is none */
     struct offset_range final_gap; /* the offsets between the log's last batch and its end */
     bool is_start_unconfirmed;
-    /* True if the log starts in the middle of a segment, which a loss of files can't cause. */
+    /* True if the log starts in the middle of a segment, which missing segment files can't cause. */
     bool starts_within_segment;
     int64_t expired_ms; /* retention may have deleted the batches that are older than this time */
 };
@@ -52,7 +53,8 @@ struct unverified_step {
         /* Another replica has the same gap, so the topic must once have been compacted. */
         UNVERIFIED_ACCEPT_GAPS,
         UNVERIFIED_MARK_MISSING,
-        /* Raise the log's start to that of `source`, which can't supply earlier records. */
+        /* Raise the log's start offset to that of the replica `source`, which can't supply earlier
+         * records. */
         UNVERIFIED_RAISE_START,
         UNVERIFIED_COPY,
         UNVERIFIED_BELIEVE
@@ -66,11 +68,13 @@ struct unverified_step unverified_decide(const struct unverified_case *c);
  * means for the consumers and followers that read this log meanwhile. */
 struct better_logs {
     bool is_known; /* true if all running replicas have answered */
-    /* True if a better log has all committed records, so that consumers should wait for it. */
+    /* True if another replica's more trustworthy log has all committed records, so that consumers should wait
+     * until that log has replaced this log. */
     bool is_at_hand;
-    bool may_take_over; /* true if a replica with a better log could lead now */
-    /* No follower may copy past a gap before this offset. Normally this is the end of the longest better log.
-     * It is INT64_MAX while a replica's answer is still awaited. */
+    bool may_take_over; /* true if a replica with a more trustworthy log could lead now */
+    /* No follower may copy past a gap that this log has before this offset, because another replica may have
+     * the missing records. Normally this is the end of the longest of the more trustworthy logs. It is
+     * INT64_MAX while a replica's answer is still awaited. */
     int64_t end;
 };
 struct better_logs unverified_find_better_logs(const struct unverified_case *c);

@@ -25,20 +25,21 @@ struct read_terms {
 };
 
 struct record_source {
-    /* Returns the first offset that this source has of the partition, or INT64_MAX if it has nothing of the
-     * partition. */
+    /* Returns the partition's first offset in this source of records, such as the local log or tiered
+     * storage. Returns INT64_MAX if the source has nothing of the partition. */
     int64_t (*start)(const struct partition *p);
-    /* The next four functions work like log_read(), log_read_headers(), log_search() and
-     * log_note_bad_batch(), in this order. find() returns E_EOF if compaction has left no batch between
-     * `offset` and the start of the next source. */
+    /* find() locates the batches from an offset on, like log_read(). walk() visits their headers, like
+     * log_read_headers(). search() looks for a timestamp, like log_search(). note_bad_batch() reports a
+     * damaged batch, like log_note_bad_batch(). find() returns E_EOF if compaction has left no batch between
+     * `offset` and the start of the next source of records. */
     enum err (*find)(const struct partition *p, const struct read_terms *terms, int64_t offset,
                      const struct log_limits *limits, struct log_range *out);
     enum err (*walk)(const struct partition *p, const struct log_range *range, log_header_fn each, void *arg,
                      struct log_range *cold);
     enum err (*search)(const struct partition *p, const struct read_terms *terms, struct log_search *s);
     void (*note_bad_batch)(const struct partition *p, const struct log_range *range);
-    /* Call it after E_REMOTE. Completes `call` when it is worth asking the source again, or after a
-     * second. */
+    /* Waits for a download of the partition's records: completes `call` when it is worth asking this source
+     * again, or after a second. Call it after another function of the source has returned E_REMOTE. */
     void (*await)(const struct partition *p, struct msg *call);
 };
 

@@ -49,21 +49,24 @@ struct replica_answer {
     bool is_whole; /* true if the replica's log is verified and undamaged, and matches the leader's log */
     bool may_be_compacted;
     int64_t start, end;
-    /* True if `batch` is set; only the replica that is asked last is asked for a batch. */
+    /* True if `batch` is set. Only the replica that is asked last has to send a batch. */
     bool has_batch;
-    /* The header of the replica's first batch that doesn't end before the stray's shared batch. */
+    /* The header of the replica's batch to compare with the stray directory: the first batch that doesn't end
+     * before the last batch that the stray should share with the leader. */
     struct batch_view batch;
 };
 
-/* All that is known so far about one stray directory. Each step that stray_decide() asks for adds to this
- * struct, until the final step. */
+/* All that is known so far about one stray directory, which is the directory of a replica that this broker no
+ * longer has. stray_decide() reads this struct and names the next step. The caller carries the step out, adds
+ * the result here, and asks again, until the decision is final. */
 struct stray_case {
     struct stray_note note;
     struct stray_partition partition;
     bool is_read, has_topic_id;
-    struct stray_cut end; /* the position after the stray's last valid batch */
+    struct stray_cut end; /* the position after the last valid batch in the stray directory */
     bool has_leader_end;
-    /* Where the leader's log ends the leader epoch of the stray's last valid batch. */
+    /* The offset at which, in the leader's log, the leader epoch of the stray directory's last valid batch
+     * ends. */
     struct epoch_end leader_end;
     bool has_shared;
     struct stray_cut shared;
@@ -75,12 +78,15 @@ struct stray_case {
 enum stray_action {
     STRAY_READ,
     STRAY_ASK_EPOCH_END,
-    STRAY_FIND_SHARED, /* find the stray's last batch before the offset leader_end.end */
+    STRAY_FIND_SHARED, /* find the stray directory's last batch before the offset stray_case.leader_end.end */
     STRAY_ASK_REPLICA,
-    /* The next three actions are final. */
+    /* STRAY_WAIT, STRAY_KEEP and STRAY_REMOVE are final decisions: try again later, keep the directory for
+     * good, or remove it. */
     STRAY_WAIT,
     STRAY_KEEP,
-    STRAY_REMOVE /* remove the stray, after saving the records that follow `shared` in a separate file */
+    /* Remove the stray directory, after saving in a separate file the records that follow the last batch that
+     * it shares with the leader (stray_case.shared). */
+    STRAY_REMOVE
 };
 
 struct stray_step {

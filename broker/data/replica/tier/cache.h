@@ -40,16 +40,20 @@ void tier_cache_drop(struct tier_cache *c);
  * batch below the start of the local log. */
 enum err tier_cache_find_block(const struct partition *p, const struct read_terms *terms, int64_t offset,
                                const struct span_content **out);
-/* Returns true if a search can skip the span, without looking at its records. */
+/* A callback that returns true if a search can skip `span`, a range of tiered records, without downloading
+ * its records. */
 typedef bool (*span_filter_fn)(void *arg, const struct span *span);
-/* Finds the next block that a search has to look into. Advances *offset over the spans for which `passes`
- * returns true, and downloads nothing for these. Returns E_EOF when *offset has reached `end`. */
+/* Finds the next block (a downloadable piece of tiered records) that a search has to look into, from *offset
+ * on, and sets *out to the block. Advances *offset over the ranges of records (spans) for which `passes`
+ * returns true, and downloads nothing for these ranges. Returns E_EOF when *offset has reached `end`. */
 enum err tier_cache_search_block(const struct partition *p, const struct read_terms *terms, int64_t *offset,
                                  int64_t end, span_filter_fn passes, void *arg,
                                  const struct span_content **out);
-/* Call it after E_REMOTE. Completes `call` when it is worth asking the cache again, or after a second. */
+/* Waits for a download of the partition's tiered records: completes `call` when it is worth asking the cache
+ * again, or after a second. Call it after the cache has returned E_REMOTE. */
 void tier_cache_await(const struct partition *p, struct msg *call);
 
-/* Returns the origin (storage/jobs.h) for reading ranges of a cached block. The origin checks the bytes'
- * checksums. After a read has failed, all blocks on that disk are downloaded again. */
+/* Returns the job queue and callbacks (an origin, storage/jobs.h) with which the thread pool reads from the
+ * local file of a downloaded block of tiered records. These reads check the bytes' checksums. After a read
+ * has failed, all blocks on that disk are downloaded again. */
 struct range_origin *tier_cache_origin(const struct span_content *block);

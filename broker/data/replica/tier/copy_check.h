@@ -26,43 +26,52 @@
 struct copy_checks {
     struct serving_loop *owner;
     _Atomic uint32_t n_answers; /* counts the bucket's responses; it wraps around */
-    struct list rebuilds;       /* the checks that have to rebuild a pack; the first is doing so now */
+    /* The checks that have to rebuild a missing or damaged object (a pack) from the log; the first check is
+     * doing so now. */
+    struct list rebuilds;
 };
 void copy_checks_init(struct copy_checks *all, struct serving_loop *owner);
 
 struct copy_check {
-    /* The caller sets the fields from here to `done`, and zeroes the others. */
+    /* The caller sets the fields from `all` to `done`, and zeroes all other fields. */
     struct copy_checks *all;
     struct pool_queue *queue;
     struct partition_id id;
     struct object_ref catalog;
-    struct offset_range offsets; /* the offsets to check; if the range is empty, only the catalog is read */
-    /* If true, the check reads the records, and not only each run's index. It then ends at the first object
-     * that is lost and can't be put back. */
+    /* The offsets to check. If the range is empty, only the catalog, the object that lists the tiered
+     * records, is read. */
+    struct offset_range offsets;
+    /* If true, the check downloads the records, and not only the index at the end of each object. The check
+     * then ends at the first object that is missing or damaged and can't be uploaded again. */
     bool reads_records;
-    /* Gets the leader epochs and the producers' state from the catalog (log/past.h). The catalog must end at
-     * past->end. */
+    /* Gets the leader epochs and the producers' state (log/past.h) from the catalog, the object that lists
+     * the partition's tiered records. The caller sets past->end to the offset at which the catalog must
+     * end. */
     struct log_past *past;
     void (*done)(struct copy_check *c);
 
     /* Results. */
-    /* Not E_OK if the check is incomplete, because the bucket has failed or the catalog is lost. */
+    /* Not E_OK if the check is incomplete, because the bucket has failed, or the object that lists the tiered
+     * records (the catalog) is missing or damaged. */
     enum err err;
-    /* The offsets of the first object that is lost and couldn't be put back; empty if there is none. */
+    /* The offsets of the first object that is missing or damaged in the bucket, and couldn't be uploaded
+     * again; empty if there is none. */
     struct offset_range lost;
-    enum err loss; /* the error from reading the object in `lost` */
-    /* The first offset of the second object that couldn't be put back; 0 if there is none. */
+    enum err loss; /* the error from reading the missing or damaged object whose offsets are in `lost` */
+    /* The first offset of the second missing or damaged object that couldn't be uploaded again; 0 if there is
+     * none. */
     int64_t next_lost;
-    char why[BUCKET_WHY_MAX]; /* a message that explains `lost`, or else `err` */
+    /* A message about the missing or damaged object in `lost`, or else about `err`. */
+    char why[BUCKET_WHY_MAX];
 
     /* ---- copy_check.c's own ---- */
     atomic_bool is_canceled;
     struct bucket_call call;
     struct pool_job job;
-    int64_t next; /* the runs before this offset are checked */
-    int n_runs;   /* the runs that this step has read */
+    int64_t next; /* the uploaded objects before this offset are checked */
+    int n_runs;   /* how many uploaded objects (runs) this step has read */
     bool has_past;
-    struct run run; /* the last run that was read */
+    struct run run; /* the catalog's entry for the uploaded object that was read last */
     enum err run_err;
     struct list link;
     struct batch_export export;

@@ -40,50 +40,58 @@ struct local_tiers *local_tiers_new(struct partitions *ps);
 void local_tiers_stop(struct local_tiers *all, struct msg *call);
 void local_tiers_drop(struct local_tiers *all);
 
-/* Brings the replica's log in step with tiered storage. Call it when the metadata, the log or the log's
- * damage may have changed, or when the leader has confirmed that the log matches its own. */
+/* Brings the replica's log in step with tiered storage, for example by deleting the records before the start
+ * of the tiered records. Call it when the metadata, the log or the log's damage may have changed, or when the
+ * leader has confirmed that this log matches the leader's log. */
 void local_tier_check(struct partition *p);
-/* Runs local_tier_check() in a later callback. Use it where the partition's role and log must not change
- * during the call. */
+/* Brings the replica's log in step with tiered storage (local_tier_check()), but in a later callback. Use it
+ * where the partition's role and log must not change during the call. */
 void local_tier_check_soon(struct partition *p);
-void local_tier_forget(struct partition *p); /* Call it before the partition is freed. */
+/* Cancels the replica's checks of tiered storage, and frees their state. Call it before the partition is
+ * freed. */
+void local_tier_forget(struct partition *p);
 
 /* Returns the offset up to which retention may remove local segments, because the bucket's copy was just
  * checked (rule 2). If retention would remove more, starts another check of the bucket, after which retention
  * runs again. */
 int64_t local_tier_retention_end(struct partition *p);
-/* Call it on a leader whose replica a reassignment will delete. Returns true while the reassignment must not
- * end, because the bucket isn't checked yet, or lacks tiered records that this log has (rule 2). */
+/* Returns true while a reassignment that will delete this leader's replica must not finish: the bucket isn't
+ * checked yet, or lacks tiered records that this log still has (rule 2). Starts the check of the bucket if
+ * needed. */
 bool local_tier_delays_move(struct partition *p);
 
-/* The last catalog of tiered records that this replica has committed as the leader (`current`), and the
- * catalog from which it was made (`previous`). */
+/* A catalog is the object in the bucket that lists a partition's tiered records. `current` is the last
+ * catalog that this replica has committed as the leader, and `previous` is the catalog from which `current`
+ * was made. */
 struct catalog_succession {
     struct object_ref previous, current;
 };
-/* Returns NULL if the partition has no tiered records. */
+/* Returns the references to the last two versions of the object that lists the partition's tiered records
+ * (the catalog), as this leader has committed them. Returns NULL if the partition has no tiered records. */
 struct catalog_succession *local_tier_succession(struct partition *p);
 
-/* Returns true if the replica must neither lead nor follow yet, because its log must first restart at the end
- * of the tiered records (rule 3). When that wait ends, partition_apply_metadata() is called. */
+/* Returns true if the replica must neither lead nor follow yet, because its log doesn't continue the tiered
+ * records, and must first be emptied and begin anew at their end (rule 3). When that wait ends,
+ * partition_apply_metadata() is called. */
 bool local_tier_holds_back(struct partition *p);
-/* Call it on a follower whose next record the leader has only in tiered storage. Returns true if the follower
- * should keep waiting: newer metadata or the bucket may still supply the leader epochs and producers with
- * which its log can restart at the tier's end. */
+/* For a follower whose next record the leader has only in tiered storage, so that the follower's log must
+ * begin anew at the end of the tiered records. That needs the leader epochs and the producers' state of the
+ * tiered records (their "past"), which this function asks for. Returns true if the follower should keep
+ * waiting, because newer metadata or the bucket may still supply that state. */
 bool local_tier_awaits_past(struct partition *p);
 void local_tier_describe_source(const struct partition *p, struct follow_source *source);
 
 /* ---- rule 4: the bucket repairs a log ---- */
 /* Returns true if the log's first damage lies among the tiered records, so that the bucket may repair it. */
 bool local_tier_may_repair(const struct partition *p);
-/* Returns true if only the catalog in the bucket knows where the leader epoch `epoch` ends, and this replica
- * hasn't read the catalog yet. */
+/* Returns true if this replica can't tell yet where the leader epoch `epoch` ends. That offset is only in the
+ * bucket, in the object that lists the tiered records (the catalog), which this replica hasn't read yet. */
 bool local_tier_awaits_epoch(const struct partition *p, int32_t epoch);
-/* Returns true if the log has lost the leader epochs and producers of its offloaded records (log/past.h), and
- * the bucket may still have them. */
+/* Returns true if the log lacks the leader epochs and the producers' state (log/past.h) of the records that
+ * are only in tiered storage, and the bucket may still supply that state. */
 bool local_tier_expects_past(const struct partition *p);
-/* Returns true if the batch must not be appended yet, because it may be a duplicate: the log has lost the
- * producers' state of its offloaded records, which may include the batch's producer, and expects that state
- * from the bucket. */
+/* Returns true if the batch must not be appended yet, because it may be a duplicate. The log lacks the
+ * producers' state of the records that are only in tiered storage, and waits for that state from the bucket.
+ * The missing state may include the batch's producer. */
 bool local_tier_may_hide_duplicate(const struct partition *p, struct slice batch);
 void local_tier_note_unverified(struct partition *p, int64_t end);

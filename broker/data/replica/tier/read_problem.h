@@ -10,7 +10,8 @@
 struct read_problem {
     /* The caller sets `owner` and `loops_reporting`, and zeroes the other fields. */
     struct serving_loop *owner;
-    atomic_int *loops_reporting; /* counts the node's loops that are reporting such a problem */
+    /* Counts the node's event loops that report failing reads of tiered records. */
+    atomic_int *loops_reporting;
 
     bool exists, is_reported;
     int64_t since_ms, last_ms;
@@ -22,6 +23,6 @@ void read_problem_note_failure(struct read_problem *problem, const struct partit
                                const struct span *span, const char *why);
 void read_problem_note_success(struct read_problem *problem, const struct partition_id *id,
                                const struct span *span);
-/* Ends the problem if the records were deleted, or if nobody asks for them any more. Call it from time to
- * time while problem->exists is set. */
+/* Clears the remembered failure to read tiered records, if these records were deleted, or if nobody asks for
+ * them any more. Call it from time to time while problem->exists is set. */
 void read_problem_expire(struct read_problem *problem);

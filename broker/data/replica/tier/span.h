@@ -31,23 +31,26 @@ struct batch_position {
     int64_t offset, at;
 };
 
-/* The downloaded content of a span of tiered records: the list of its children, or for a block, a file with
- * its batches. */
+/* The downloaded content of a span, which is a node in the tree of a partition's tiered records. An inner
+ * node has the list of its child spans. A leaf, called a block, has a local file with its batches. */
 struct span_content {
     struct span span;
     struct heap *heap;
     VECTOR(struct span) children;
-    /* The aborted transactions that overlap a run or a block, in the order of their markers. */
+    /* The aborted transactions that overlap the span's offsets, in the order of their markers. Set only for
+     * the span of one uploaded object (a run), or of a piece of that object (a block). */
     VECTOR(struct aborted) aborted;
-    /* The remaining fields are used only for a block. */
+    /* `file`, `positions` and `batches_end` are used only for a block, the smallest kind of span, which has
+     * batches instead of children. */
     struct file *file;                       /* the block's batches (cache_file.h) */
     VECTOR(struct batch_position) positions; /* where some of the batches begin in `file` */
     /* The offset after the block's last batch; compaction may have left later offsets without a batch. */
     int64_t batches_end;
 };
 
-/* Initializes the content of `span`, before it is downloaded. For a block, `parent` is the content of the
- * block's run, from which the block copies what it needs. */
+/* Initializes `c` as the still empty content of `span`, a range of tiered records, before the download. If
+ * the span is a block (a piece of an uploaded object), `parent` is the content of that object's span, from
+ * which the block copies what it needs. */
 void span_content_init(struct span_content *c, struct heap *heap, const struct span *span,
                        const struct span_content *parent);
 void span_content_drop(struct span_content *c); /* Frees the content, but leaves c->span valid. */
@@ -60,6 +63,7 @@ int64_t span_position_before(const struct span_content *block, int64_t offset);
 
 enum { SPANS_PER_LOAD = 64 };
 bool spans_are_adjacent_blocks(const struct span *a, const struct span *b);
-/* Downloads the content of one span, or of `n` adjacent blocks, with one request to the bucket. The files for
- * blocks are created in `dir`. */
+/* Downloads the contents `v` with one request to the bucket: either one span (a range of tiered records) of
+ * any kind, or `n` blocks of batches that are adjacent in one object. The local files for blocks are created
+ * in `dir`. */
 enum err spans_load(struct bucket_call *call, const char *dir, struct span_content *const *v, int n);

@@ -24,7 +24,7 @@ const struct image_tier *partition_tier(const struct partition *p);
  * start to `offset`. partition_start() rises when the controller has committed that. The bucket isn't needed
  * for this. */
 void tier_delete_before(struct partition *p, int64_t offset);
-/* Call it when the bucket seems to have lost the object that has `offset`. A leader soon checks again, and
- * uploads the records under new names if any replica still has them. On a follower the function does
- * nothing. */
+/* Has a leader soon check whether the object with the tiered record `offset` is missing or damaged in the
+ * bucket. If it is, the leader uploads the records again under new names, provided that any replica still has
+ * them. Call it when that object seems to be missing or damaged. On a follower the function does nothing. */
 void tier_suspect_loss(const struct partition *p, int64_t offset);

@@ -24,17 +24,17 @@
 #include "broker/data/replica/tier/upload_draft.h"
 #include "broker/node/reports.h"
 
-/* The state that a tiered partition keeps from one turn of uploading to the next, within one leader epoch. */
+/* The state that a tiered partition keeps from one upload to the next, within one leader epoch. */
 struct upload_task {
     struct partition_id id;
     int32_t leader_epoch;
     /* How many more small objects the topic's owner may upload for now (rule 5 of upload_rules.h). */
     int *small_packs;
-    /* The next turn checks whether the object with this offset is lost, and if so uploads the records again.
-     * -1 if no loss is suspected. */
+    /* An offset whose object may be missing or damaged in the bucket. The partition's next upload checks that
+     * object, and if necessary uploads the records again. -1 if there is no such offset. */
     int64_t suspect;
-    /* True if the last turn has trimmed the catalog, or tried to; so a trim that keeps failing can't block
-     * uploads. */
+    /* True if the partition's last turn of work has removed expired records from tiered storage, or tried to.
+     * The flag keeps a removal that fails again and again from blocking uploads. */
     bool has_trimmed;
     /* True if this partition has stopped the removal of unused objects from the bucket, because records are
      * missing between the tiered records and the log. */
@@ -43,11 +43,12 @@ struct upload_task {
 };
 
 struct upload {
-    /* The result. */
+    /* The result: true if the controller has committed the change of the tiered records. */
     bool has_committed;
-    /* True if the turn has replaced lost objects, or tried to; it has then done no other work. */
+    /* True if this upload has replaced objects that are missing or damaged in the bucket, or tried to; it has
+     * then done no other work. */
     bool heals;
-    /* Why the turn has failed; empty if it hasn't failed, or if this broker no longer leads. */
+    /* Why the upload has failed; empty if it hasn't failed, or if this broker no longer leads. */
     char why[BUCKET_WHY_MAX];
 
     /* ---- upload.c's own ---- */
@@ -63,7 +64,8 @@ struct upload {
     struct tier_changes call;
     int64_t began_ns;
     int64_t suspect, healed_from;
-    /* In a turn that replaces lost objects, the catalog before the current one; zeroed if not known. */
+    /* While missing or damaged objects are being replaced: the previous version of the object that lists the
+     * tiered records (the catalog); zeroed if not known. */
     struct object_ref previous_catalog;
     struct tier_plan plan;
     /* The offsets that other replicas must supply, because this log lacks them; normally empty. */
@@ -84,8 +86,8 @@ struct upload {
 /* Returns true if this broker leads the partition, and the partition's topic is tiered and isn't being
  * restored. */
 bool partition_leads_tier(const struct partition *p);
-/* Returns what is due for the tiered partition (upload_rules.h). Don't call it while a job of the thread pool
- * has the partition's log. */
+/* Returns the work that is due for the tiered partition, such as segments to upload or records to expire
+ * (upload_rules.h). Don't call it while a job of the thread pool has the partition's log. */
 struct tier_plan partition_plan_tier(const struct partition *p);
 /* Returns true if the partition's only work is an upload that must wait, because the topic's owner has used
  * up its budget of small objects (upload_rules.h). */
@@ -94,6 +96,6 @@ bool upload_must_wait(const struct upload_task *task, const struct partition *p)
 void upload_init(struct upload *u, struct serving_loop *owner, struct pool_queue *queue,
                  void (*done)(struct upload *u));
 void upload_start(struct upload *u, struct upload_task *task);
-/* Makes a running turn end soon, though perhaps only after `call` is completed. Any turn that is started
- * later also ends soon. */
+/* Stops the uploads of `u` for good, and completes `call`. A running upload ends soon, though perhaps only
+ * after `call` is completed. Any upload that is started later also ends soon. */
 void upload_stop(struct upload *u, struct msg *call);

@@ -26,30 +26,37 @@ struct tier_facts {
     const struct extents *segments;
     int64_t local_start;
     bool is_start_confirmed; /* true if the records before `local_start` were deleted on purpose */
-    /* Below this offset the log is verified, so that its manifest doesn't just repeat what one disk says. */
+    /* The records below this offset are verified, so they may be uploaded: there the log's manifest doesn't
+     * just repeat what one disk says. */
     int64_t trusted_end;
     int64_t hw, last_stable;
     int64_t now_ms; /* by the wall clock */
 };
 
 struct tier_plan {
-    int64_t start; /* a new start offset to tell the controller, or -1; while one is due, no other work is */
+    /* A new start offset of the partition to tell the controller, or -1. While a new start offset is due, no
+     * other work is planned. */
+    int64_t start;
     bool has_hole;
-    bool trims;          /* true if the catalog begins with a run that is no longer needed */
+    /* True if the oldest uploaded object is no longer needed, and should be removed from the list of tiered
+     * records. */
+    bool trims;
     int64_t upload_end;  /* the offset up to which segments are due for upload; 0 if no upload is due */
     int64_t lag_bytes;   /* the size of the segments that are due for upload */
     int64_t local_bytes; /* the log has at least this many bytes after the end of the tiered records */
 };
 struct tier_plan tier_plan(const struct tier_facts *f);
 
-/* Returns true if retention has expired a partition's oldest run or segment. `max_timestamp` is its largest
- * timestamp, and `later_bytes` is the size of all records that follow it. */
+/* Returns true if retention has expired a partition's oldest uploaded object or oldest segment.
+ * `max_timestamp` is the largest timestamp in that object or segment, and `later_bytes` is the size of all
+ * records that follow it. */
 bool tier_has_expired(const struct log_config *settings, int64_t now_ms, int64_t max_timestamp,
                       int64_t later_bytes);
 
 enum { SMALL_PACK_BYTES = 1 << 20 };
-/* Returns the offset at which the next uploaded object (a run) ends, or 0 if the upload must wait (rule 5).
- * The run begins in the first of `segments`, and `upload_end` is that of struct tier_plan. A run below
- * SMALL_PACK_BYTES is paid from *budget. */
+/* Returns the offset at which the next object to upload (a run) ends. The object begins in the first of
+ * `segments`, and segments are due for upload up to `upload_end`. An object below SMALL_PACK_BYTES is paid
+ * from *budget, the number of small objects that the user may still upload. Returns 0 if the upload must wait
+ * for a new budget (rule 5). */
 int64_t tier_next_run_end(const struct log_config *settings, const struct extents *segments,
                           int64_t upload_end, int *budget);

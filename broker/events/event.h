@@ -25,8 +25,8 @@ struct event {
     int n_names;
 
     /* Identifies who has caused the event, usually a user (see event_key()). When the history is full, the
-     * source whose events take the most bytes loses its oldest events. If this is 0, the event's series
-     * serves as its source, or without a series its kind. */
+     * source whose events take the most bytes loses its oldest events. If this field is 0, the field `series`
+     * serves as the source, or `kind` if `series` is 0 too. */
     uint64_t source;
     /* Events with the same `series` are repetitions of each other, and the history merges them into a few
      * lines with counts. If this is 0, the event always gets its own line. */

@@ -26,8 +26,8 @@ void events_drop(struct events *all);
 
 /* Records an event. May be called on any thread. Does nothing if `all` is NULL. */
 void events_add(struct events *all, const struct event *e);
-/* Like events_add(), for an event about partitions or about several topics. `topics` says which topics the
- * event concerns. */
+/* Records an event that concerns partitions or several topics, which `topics` lists. Otherwise the same as
+ * events_add(). */
 void events_add_about(struct events *all, const struct event *e, const struct event_topics *topics);
 /* Fills a NodeEvents response with the events that the request asks for, as event_history_read() does. */
 void events_read(const struct events *all, const struct NodeEventsRequest *in, struct arena *a,

@@ -43,8 +43,9 @@ typedef struct NodeEventsResponse_Event recorded_event;
 struct event_history {
     struct heap *heap;
     size_t bytes_max;
-    /* If set, this is called for each line that the history adds for a series of repeated events. It isn't
-     * called for events for which the table of series has no room. */
+    /* If set, this callback runs for each line that the history adds for a series, which is a set of events
+     * that repeat each other. The callback doesn't run for an event whose series can't be tracked because the
+     * table of series is full. */
     void (*on_series_line)(struct event_history *h, const recorded_event *e);
     /* Only history.c changes the following fields. */
     struct list lines;

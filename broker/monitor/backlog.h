@@ -1,5 +1,5 @@
-/* Metrics about unfinished work in a broker's replicas: compactions that are due, and open transactions. Only
- * replicas whose logs are loaded count. */
+/* Metrics about two things that can pile up in a broker's replicas: logs that wait for compaction, and
+ * transactions that stay open. Only replicas whose logs are loaded count. */
 #pragma once
 #include "broker/data/storage/store.h"
 
@@ -11,7 +11,8 @@ struct backlog_numbers {
     int uncleanable_replicas;
 };
 
-/* Adds the numbers of one replica to `b`. Call it on the loop `owner`. */
+/* Adds one replica's overdue compaction and its oldest open transaction to the metrics `b`. Call it on the
+ * event loop `owner`, which owns the replica. */
 void backlog_numbers_add(struct backlog_numbers *b, struct serving_loop *owner,
                          const struct stored_summary *replica);
 void backlog_numbers_merge(struct backlog_numbers *to, const struct backlog_numbers *from);

@@ -17,8 +17,10 @@ struct certificates {
  * listener gets a row even if this node only connects to it. Call it on the loop that accepts connections. */
 struct certificates certificates_collect(const struct node *node, struct arena *arena);
 
-/* Adds the row, unless its listener has one. */
+/* Adds `row`, the expiry of one listener's certificates, to `all`, unless `all` already has a row for that
+ * listener. */
 void certificates_add(struct certificates *all, struct arena *arena, struct certificate_numbers row);
-/* On the port's loop. Adds a row if the port has TLS. `port` may be NULL. */
+/* Adds the expiry of an HTTP port's certificates to `all`, if the port has TLS. `port` may be NULL. Call it
+ * on the event loop that serves the port. */
 struct http_port;
 void certificates_add_port(struct certificates *all, struct arena *arena, const struct http_port *port);

@@ -41,12 +41,13 @@ struct collect_wait {
     void (*done)(struct collect_wait *w, struct collection *c);
 };
 
-/* Creates a collector on the monitor's loop `net`. `slot` has the newest metadata image. If `slot` is NULL,
- * the collector asks only the loops that never wait for a log directory, which is quick. */
+/* Creates the collector of the node's metrics, on the monitor's event loop `net`. `slot` has the newest
+ * metadata image. If `slot` is NULL, the collector asks only the event loops that never wait for a log
+ * directory, which is quick. */
 struct collector *collector_new(struct net_loop *net, struct image_slot *slot);
 void collect(struct collector *c, struct collect_wait *w);
-/* Call it with true when too many controllers are dead to elect a leader. The metrics then show no active
- * controller. Any loop may call it. */
+/* Sets whether too many controllers are dead to elect a leader. While `is` is true, the metrics show no
+ * active controller. Any event loop may call this function. */
 void collector_set_quorum_lost(struct collector *c, bool is);
 void collection_hold(struct collection *c);
 void collection_release(struct collection *c);

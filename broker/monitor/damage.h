@@ -14,9 +14,9 @@ struct lost_range {
     struct offset_range offsets;
 };
 
-/* Sums of the damage in a broker's replicas. Only a partition's leader reports records as lost, because only
- * the leader can skip such records for good (`weir scrub --skip`). Damaged followers wait for that, and count
- * as in repair. */
+/* Sums of the damage in a broker's replicas. Records are lost if they are damaged on every replica. Only a
+ * partition's leader reports records as lost, because only the leader can skip such records for good (`weir
+ * scrub --skip`). Damaged followers wait for that skip, and count in `replicas_in_repair`. */
 struct damage_numbers {
     uint64_t found; /* how often damage was found since the node's start */
     int replicas_in_repair;

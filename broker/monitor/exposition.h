@@ -11,8 +11,9 @@ struct exposition {
     struct cluster_counts cluster;
     bool partitions; /* the setting metrics.partitions: write metrics for each partition */
     int metric;      /* the row of metrics.def that comes next */
-    int at;          /* the next series of that metric */
+    int at;          /* the index of the next series to write of the metric `metric` */
 };
 struct exposition exposition_begin(const struct numbers *n, bool partitions);
-/* Appends about `len` bytes of complete lines. Returns false when all metrics are written. */
+/* Appends the next metrics to `to` in Prometheus' text format: about `len` bytes, in complete lines. Returns
+ * false when all metrics are written. */
 bool exposition_write_next(struct exposition *e, struct bytes *to, size_t len);

@@ -33,8 +33,8 @@ struct group_details {
     struct msg stop;
 };
 
-/* Starts to read the details of the group d->id, and calls d->done when they are complete. The node's serving
- * loops must have started. */
+/* Starts to read the members and the lag of the group d->id, and calls d->done when they are complete. First
+ * set the fields of `d` from `net` to `done`. The node's serving loops must have started. */
 void group_details_read(struct group_details *d);
 /* Writes the group's details as JSON. Call it after d->done has run. For example:
  *     "group":{"state":"Stable", "protocol":"classic", "assignor":"range", "lag":7, "memberCount":1, "partitionCount":1,

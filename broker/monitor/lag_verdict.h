@@ -56,8 +56,8 @@ struct lag_sample {
 
 /* How fast a group has been reading since it fell behind, and how fast its topics have been written. */
 struct lag_speed {
-    /* The two ends of the time span that is being measured. Each end is the first sample after a change of
-     * the committed offsets. */
+    /* The two ends of the time span over which the speed is being measured. Each end is the first measurement
+     * after a change of the committed offsets. */
     struct lag_sample first, last;
     int64_t longest_pause_ms; /* the longest time between two changes of the committed offsets in the span */
     bool has_moved_twice;
@@ -75,12 +75,12 @@ struct lag_verdict {
      * to warn of. */
     int16_t retention_warning;
     struct new_loss {
-        /* A text such as "lost 500 unread records of orders-0". NULL unless this verdict is the first that
-         * reports the loss. */
+        /* A text such as "lost 500 unread records of orders-0", about records that were deleted before the
+         * group read them. NULL unless this verdict is the first that reports the loss. */
         const char *text;
         struct slice topic;
     } new_loss;
-    /* The remaining fields are state for the group's next verdict. */
+    /* The remaining fields are kept for the next call of lag_judge() for this group. */
     struct lag_sample samples[LAG_SAMPLES]; /* the newest first */
     int n_samples;
     struct lag_speed speed;
@@ -94,7 +94,8 @@ struct lag_verdict {
  * record, or NULL if that is unknown. */
 void lag_add_partition(struct group_numbers *g, const struct partition_offset *c,
                        const struct record_age *age, int64_t now_ms);
-/* Returns the group's verdict from a new measurement. `before` is the group's previous verdict, or NULL. */
+/* Judges from a new measurement how far the group is behind, whether that gets better, and why. The result is
+ * called a verdict. `before` is the group's previous verdict, or NULL. */
 struct lag_verdict lag_judge(struct arena *a, const struct group_activity *group,
                              const struct group_numbers *topics, const struct lag_verdict *before,
                              int64_t now_ms);

@@ -26,15 +26,17 @@ enum { LAG_SAMPLE_MS = 15000, LAG_HISTORIES_MAX = 1000, LAG_VERDICTS_MAX = 20000
 struct NodeStatusResponse;
 struct lag_watch;
 
-/* `net` is the monitor's loop, and `slot` has the newest metadata image. */
+/* Creates the watcher of the groups' lag, without starting to measure. `net` is the monitor's event loop, and
+ * `slot` has the newest metadata image. */
 struct lag_watch *lag_watch_new(struct net_loop *net, struct image_slot *slot);
 /* Starts the measurements. Call it once the node's serving loops run and the node has a metadata image. */
 void lag_watch_start(struct lag_watch *w);
-/* Adds the latest lag verdict (lag_verdict.h) of each of these groups to `out`, allocated from `a`. Groups
- * without a verdict are left out. */
+/* For each of the `n` groups in `groups`, adds to `out` the latest judgment of how far and why the group is
+ * behind (its verdict, lag_verdict.h), allocated from `a`. Groups without a verdict are left out. */
 void lag_watch_answer(const struct lag_watch *w, const struct slice *groups, int n, struct arena *a,
                       struct GroupLagResponse *out);
-/* Sets out->lagging_groups, out->troubled_groups and out->share_groups, allocated from `a`. */
+/* Puts the results of the latest lag measurements into a NodeStatus response: sets out->lagging_groups,
+ * out->troubled_groups and out->share_groups, allocated from `a`. */
 void lag_watch_report(const struct lag_watch *w, struct arena *a, struct NodeStatusResponse *out);
 /* Stops measuring. The message `call` is returned when no measurement is in progress. */
 void lag_watch_stop(struct lag_watch *w, struct msg *call);

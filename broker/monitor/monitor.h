@@ -29,17 +29,19 @@ struct node_report;
 struct monitor *monitor_start(struct node *node, struct loop *control, const char *host,
                               const struct addr *at, struct listener_security *security,
                               void (*failed)(void *arg, enum err err), void *arg);
-/* Returns NULL if `m` is NULL, or if the monitor has no port. */
+/* Returns the monitor's HTTP server. Returns NULL if `m` is NULL, or if the monitor has no port. */
 struct http_port *monitor_http_port(struct monitor *m);
 void monitor_subscribe_to_images(struct monitor *m);
-struct loop *monitor_loop(const struct monitor *m); /* may be called on any loop */
+/* Returns the monitor's event loop. May be called on any loop. */
+struct loop *monitor_loop(const struct monitor *m);
 /* Sets the stage that /health/ready reports. Each stage may be set at most once. `m` may be NULL. */
 void monitor_set_stage(struct monitor *m, enum node_stage stage);
 /* Adds the lagging groups to a NodeStatus report. Unless the request asks for a brief report, also adds all
  * the node's other numbers. Then the message `call` is returned. Any loop may call this. */
 void monitor_add_to_report(struct monitor *m, struct node_report *report, struct msg *call);
-/* The arguments of monitor_answer(), which adds the lag verdicts of `groups` to `out`, as lag_watch_answer()
- * does, and then returns its message `call`. Any loop may call monitor_answer(). */
+/* The arguments of monitor_answer(). For each group in `groups`, that function adds to `out` how far and why
+ * the group is behind (lag_watch_answer()), and then completes its `call`. Any event loop may call
+ * monitor_answer(). */
 struct lag_question {
     const struct slice *groups;
     int n;
@@ -50,9 +52,10 @@ struct lag_question {
     struct monitor *monitor;
 };
 void monitor_answer(struct monitor *m, struct lag_question *q, struct msg *call);
-/* Call it with true when too many controllers are dead to elect a leader, and with false when that has ended. */
+/* Tells the monitor whether too many controllers are dead to elect a leader. While `is` is true, the metrics
+ * show no active controller. */
 void monitor_set_quorum_lost(struct monitor *m, bool is);
-/* Closes all connections, and returns `call` when no other loop works for the monitor any more. */
+/* Closes all connections, and completes `call` when no other event loop works for the monitor any more. */
 void monitor_stop(struct monitor *m, struct msg *call);
 void monitor_stop_loop(struct monitor *m, struct msg *call); /* ends the monitor's loop */
-void monitor_drop(struct monitor *m);                        /* NULL is fine */
+void monitor_drop(struct monitor *m);                        /* Frees the monitor. `m` may be NULL. */

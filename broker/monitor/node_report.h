@@ -10,7 +10,7 @@ struct node_report {
     const struct NodeStatusRequest *in;
     struct NodeStatusResponse out;
     struct arena arena; /* has all that `out` points to; only one loop at a time may use it */
-    /* for node_report_add_numbers() */
+    /* `done` is called when node_report_add_numbers() has finished. */
     void (*done)(struct node_report *r);
     void *arg;
     /* A counter that all reports share: how many reads of a group's details are in progress. */
@@ -21,11 +21,13 @@ struct node_report {
 };
 
 void node_report_init(struct node_report *r, struct heap *heap, const struct NodeStatusRequest *in);
-/* Adds the fields of a brief report, which is what `weir status` asks for, except the lagging groups
- * (lag_watch.h). Call it on the control loop. */
+/* Adds the node's health problems, its memory for clients' state, and its view of the quorum and of the
+ * bucket to the NodeStatus response r->out. That is all that `weir status` asks for (a brief report), except
+ * the lagging groups (lag_watch.h). Call it on the control loop. */
 void node_report_add_health(struct node_report *r, const struct node *node);
-/* Adds the node's numbers `n` to the report, except the lagging groups. Then calls r->done, perhaps inside
- * this call. `n` must stay valid until then. Call it on the monitor's loop, which is `net`. */
+/* Adds the node's metrics `n` to the NodeStatus response r->out, except the lagging groups. Then calls
+ * r->done, perhaps inside this call. `n` must stay valid until then. Call it on the monitor's event loop,
+ * which is `net`. */
 void node_report_add_numbers(struct node_report *r, struct net_loop *net, const struct numbers *n);
 /* Returns this node's view of the controller quorum. Call it on the control loop. At kraft.version 0, Kafka's
  * metadata log names no voters, so the voters are then taken from controller.quorum.voters. */

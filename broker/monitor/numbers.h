@@ -19,13 +19,13 @@
 struct partition_numbers {
     struct slice topic;
     int32_t index;
-    bool leads;  /* this broker leads the partition; only then the next four fields are set */
+    bool leads;  /* True if this broker leads the partition; only then are `isr`, `n`, `min` and `lag` set. */
     uint8_t isr; /* how many replicas are in sync */
     uint8_t n;   /* how many replicas the partition has */
     uint8_t min; /* min.insync.replicas, at most n */
     /* Records that the slowest follower lacks; a follower that hasn't fetched yet lacks all records. */
     int64_t lag;
-    int64_t start; /* the log's start offset; the next two fields are offsets too */
+    int64_t start; /* the log's start offset; `hw` and `end` are its high watermark and end offset */
     int64_t hw;
     int64_t end;
     int64_t size; /* bytes on disk */
@@ -69,8 +69,8 @@ struct dir_numbers {
 
 struct loop_numbers {
     char name[24];
-    bool late;          /* the loop hasn't reported its numbers in time */
-    int64_t waited_ns;  /* how long a message waited before it ran */
+    bool late;          /* true if this event loop hasn't reported its numbers in time */
+    int64_t waited_ns;  /* how long the monitor's message waited before this event loop ran it */
     double cpu_seconds; /* negative if not known */
 };
 
@@ -99,8 +99,10 @@ struct group_numbers {
     struct slice state; /* the group's state, such as Stable or Empty */
     int32_t partitions; /* the topic's partitions for which the group has committed offsets */
     int64_t lag;
-    uint64_t end; /* the sum of the end offsets of those partitions; it may wrap around */
-    /* The remaining fields aren't set for share groups. */
+    /* The sum of the end offsets of the partitions for which the group has committed offsets; it may wrap
+     * around. */
+    uint64_t end;
+    /* The fields from `oldest` on aren't set for share groups. */
     struct oldest_record {
         int64_t age_ms; /* age of the oldest uncommitted record; 0 if no such record is known */
         int32_t partition;
@@ -122,9 +124,12 @@ struct group_numbers {
      * unchanged for several times that long (lag_verdict.h). */
     struct partitions_behind {
         int32_t n, n_overdue;
-        /* Wall clock: when all these partitions are overdue, unless their offsets change. */
+        /* The wall-clock time at which the group counts as stuck in all partitions in which it is behind,
+         * unless their committed offsets change before. */
         int64_t due_ms;
-        int64_t pace_ms; /* the longest pace of these partitions */
+        /* The longest recent time between two changes of the committed offset, in any partition in which the
+         * group is behind. */
+        int64_t pace_ms;
         /* How near retention is to deleting unread records, in thousandths, in the worst partition
          * (log/retention.h). */
         int16_t retention_used;
@@ -134,10 +139,15 @@ struct group_numbers {
 /* A group of any type that this broker coordinates. */
 struct group_activity {
     struct slice group;
-    int first_topic, n_topics; /* the group's rows in numbers.groups, one for each topic */
-    /* For some topic no partition leader has responded, so that topic has no row. */
+    /* The index of the group's first entry in numbers.groups, and the number of its entries, one for each
+     * topic. */
+    int first_topic, n_topics;
+    /* True if one of the group's topics is missing from numbers.groups, because no leader of its partitions
+     * has responded. */
     bool lacks_topic;
-    /* This field and the next three are copied from struct walked_group (services/group/group.h). */
+    /* The number of the group's members. `members`, `chooses_partitions`, `rebalances` and
+     * `keeps_rebalancing` are copied from struct walked_group (services/group/group.h), which explains
+     * them. */
     int32_t members;
     bool chooses_partitions;
     uint64_t rebalances;
@@ -150,7 +160,7 @@ struct delivery_numbers {
     struct slice topic;
     struct share_counts counts;
     int64_t stuck;      /* dead letters that are still waiting to be written, because a write has failed */
-    enum err stuck_err; /* the error of that write */
+    enum err stuck_err; /* the error with which the write of a dead letter has failed */
 };
 
 /* The numbers of share groups. In both lists, the rows of one group are adjacent. */
@@ -170,8 +180,8 @@ struct numbers {
     struct quorum_view quorum;
     /* The node has known no active controller for a while; see control_lacks_quorum(). */
     bool lacks_quorum;
-    /* False if the node should vote but doesn't (control_lacks_vote()), or if the control loop didn't respond
-     * in time. */
+    /* False if the cluster counts on this node as a voter of the quorum, but the node doesn't vote
+     * (control_lacks_vote()). Also false if the control loop didn't respond in time. */
     bool vote_is_settled;
     int64_t wall_ms;
     struct process_numbers process;
@@ -209,8 +219,8 @@ struct numbers {
     int n_followers;
     uint64_t replicated_bytes; /* bytes that this broker has copied from leaders */
     uint64_t scrubbed_bytes;
-    /* When the last scrub finished, on the loop where that is longest ago; 0 if some loop has finished
-     * none. */
+    /* Each event loop checks (scrubs) all its logs for damage from time to time. This is the oldest of the
+     * times at which the loops last finished that check; 0 if some loop has never finished it. */
     int64_t scrub_completed_ms;
     int led, under_replicated, under_min_isr, at_min_isr;
     struct damage_numbers damage;

@@ -16,8 +16,9 @@ struct node_response {
 /* Returns a text that says why the node's response has no numbers. Returns NULL if the response has
  * numbers. */
 const char *node_response_error(const struct node_response *r);
-/* Builds the view of the cluster. n->image must be set. Healthy partitions are left out of the view, so that
- * a large and healthy cluster costs little. */
+/* Builds the description of the cluster in which the status page looks for problems, from the metadata
+ * n->image and the NodeStatus responses `nodes`. n->image must be set. Healthy partitions are left out, so
+ * that a large and healthy cluster costs little. */
 struct view page_view(struct arena *a, const struct numbers *n, const struct node_response *nodes,
                       int n_nodes);
 /* Returns the command-line flags with which a `weir` command connects to this cluster. diagnose() puts the

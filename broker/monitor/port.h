@@ -6,7 +6,8 @@
 
 enum { PORT_CONNS_MAX = 32, PORT_HEAD_MAX = 8192 };
 
-/* The access rules that a route can have. The `data` of each route points to one of these. */
+/* The access rules for the status page, for the metrics, and for paths that everybody may use. The `data` of
+ * each HTTP route points to one of these rules. */
 extern const struct port_access for_page, for_metrics, for_everybody;
 
 void port_init(struct http_port *p, struct net_loop *net, const char *host, const struct addr *at,

@@ -16,5 +16,6 @@ struct process_reading {
     int n_threads;
 };
 
-/* Fields that can't be read are zero. */
+/* Fills `out` with this process's CPU time, memory and open files, and with the CPU time of its threads.
+ * Fields that can't be read are zero. */
 void process_read(struct io *io, struct process_reading *out);

@@ -30,10 +30,11 @@ struct share_survey {
     struct share_group_numbers result; /* starts as zeros */
 };
 
-/* Starts the survey. The message `call` is returned when s->result is complete. */
+/* Starts to gather the lag and the delivery counts of this broker's share groups into s->result, and
+ * completes `call` when the result is complete. The caller sets the other fields of `s` first. */
 void share_survey_start(struct share_survey *s, struct msg *call);
 /* Returns the sum of the rows of one group in n->deliveries, which begin at index *at. Advances *at to the
  * first row of the next group. */
 struct delivery_numbers share_deliveries_of_group(const struct share_group_numbers *n, int *at);
-/* Builds a request for all partitions of one group. */
+/* Builds a DescribeShareGroupOffsets request for all partitions of one share group. */
 const struct DescribeShareGroupOffsetsRequest *share_offsets_request(struct arena *a, struct slice group);

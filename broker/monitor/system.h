@@ -18,9 +18,12 @@ struct system_numbers {
 
 struct system_reader;
 struct system_reader *system_reader_new(struct node *node, struct loop *loop);
-/* Has the thread pool read new numbers. The message `call` is returned when the jobs that this call has
- * started are done, or at the latest after SYSTEM_WAIT_MS. Only one call may be in progress at a time. */
+/* Has the thread pool read the process's resources and the directories' disk space anew, for
+ * system_numbers(). Completes `call` when the jobs that this call has started are done, or at the latest
+ * after SYSTEM_WAIT_MS. Only one call may be in progress at a time. */
 void system_read(struct system_reader *r, struct msg *call);
 const struct system_numbers *system_numbers(const struct system_reader *r); /* returns the newest numbers */
-void system_reader_stop(struct system_reader *r, struct msg *call);         /* waits for all jobs */
-void system_reader_drop(struct system_reader *r);                           /* NULL is fine */
+/* Completes `call` when all jobs in the thread pool have ended. */
+void system_reader_stop(struct system_reader *r, struct msg *call);
+/* Frees the reader. `r` may be NULL. */
+void system_reader_drop(struct system_reader *r);

@@ -23,14 +23,18 @@ struct bucket_problem {
  * that says whether the backup works. */
 struct complete_point {
     enum point_state {
-        POINT_UNKNOWN, /* there is no complete point, or this broker hasn't heard of it yet */
+        POINT_UNKNOWN, /* there is no complete restore point, or this broker hasn't heard of it yet */
         POINT_KNOWN,
-        POINT_BROKEN /* the point has lost objects, so no point is known to be complete */
+        /* Objects of the newest complete restore point are missing or damaged, so no restore point is known
+         * to be complete. */
+        POINT_BROKEN
     } state;
     /* The time of the restore point, by this broker's wall clock. With POINT_UNKNOWN, the time since which
      * this broker has waited for a point. */
     int64_t ms;
-    uint32_t number; /* the point's number, which only the broker that writes the points knows; otherwise 0 */
+    /* The restore point's number, which only the broker that writes the restore points knows; 0 on other
+     * brokers. */
+    uint32_t number;
 };
 
 struct bucket_health {
@@ -55,8 +59,8 @@ struct node;
  * begins and when it ends. Does nothing on a node without a bucket. */
 void bucket_problem_set(struct node *node, enum bucket_task task, const char *text);
 struct bucket_problem bucket_problem_get(const struct node *node, enum bucket_task task);
-/* Stores the newest complete restore point. If `point` is POINT_UNKNOWN and its time is 0, the time that was
- * stored before stays. So when another broker takes over the backup, an old restore point doesn't suddenly
- * look young. */
+/* Stores which restore point of the backup is the newest complete one, for monitoring. If point.state is
+ * POINT_UNKNOWN and point.ms is 0, the time that was stored before stays. So when another broker takes over
+ * the backup, an old restore point doesn't suddenly look young. */
 void complete_point_set(struct node *node, struct complete_point point);
 struct complete_point complete_point_get(const struct node *node);

@@ -14,7 +14,7 @@ struct lost_brokers;
 struct lost_brokers *lost_brokers_new(struct heap *h);
 /* Notes that a connection from or to the broker `id` has ended unexpectedly. */
 void lost_brokers_add(struct lost_brokers *l, int32_t id, int64_t now);
-/* Call it when the broker `id` has shown that it is alive. */
+/* Stops counting the broker `id` as probably dead. Call it when that broker has shown that it is alive. */
 void lost_brokers_remove(struct lost_brokers *l, int32_t id);
 /* Returns true if any broker has probably just died and isn't fenced yet, so that the metadata will change
  * soon. */

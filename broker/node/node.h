@@ -78,8 +78,8 @@ struct published {
 
 struct image_slot {
     struct loop *loop;
-    /* If true, the response to a change of the metadata waits until this loop has the image with that
-     * change. */
+    /* If true, the response to a request that changes the metadata waits until the slot's event loop has the
+     * metadata image with that change. */
     bool serves_requests;
     _Atomic(struct published *) newest;
     struct msg adopt; /* posted to the loop when an image is put into the empty slot */
@@ -90,8 +90,8 @@ struct image_slot {
     int64_t adopted_offset;
 };
 
-/* Returns the loop's current image and settings, and keeps them valid until slot_release(), for work that
- * continues in later callbacks. Call both functions on the slot's loop. */
+/* slot_hold() returns the event loop's current metadata image and settings, and keeps them valid until
+ * slot_release(), for work that continues in later callbacks. Call both functions on the slot's loop. */
 struct published *slot_hold(struct image_slot *s);
 void slot_release(struct image_slot *s, struct published *p);
 
@@ -116,14 +116,16 @@ struct net_loop {
     struct loop *loop;
     int index;
     char name[16];
-    /* The same loop's state for partitions; NULL on the cluster's loop and on the acceptor's loop. */
+    /* This event loop's state for partitions; NULL on the loops that own no partitions, CLUSTER_LOOP and
+     * ACCEPTOR_LOOP. */
     struct serving_loop *serving;
     struct image_slot slot;
     const struct image *image;
     const struct config *config;
     /* The API versions that the active controller supports (peer/leader_apis.h). */
     struct api_ranges controller;
-    /* The pool's queue for the name lookups of connections that this loop opens (net/host_lookup.h). */
+    /* The thread pool's queue for the name lookups of connections that this event loop opens
+     * (net/host_lookup.h). */
     struct pool_queue dialing;
     /* The connections that brokers have opened to this loop (control/controller/controller_tasks.c). */
     struct list broker_connections;
@@ -141,8 +143,8 @@ struct serving_loop {
     struct net_loop *net; /* the same loop's state for connections */
     const struct image *image;
     const struct config *config;
-    /* The shares of requests (data/replica/scatter.c) that wait for the thread pool or take several steps on
-     * this loop, and the shares that are queued behind them. */
+    /* The parts of requests for this event loop's partitions (shards, data/replica/scatter.h) that wait for
+     * the thread pool or take several steps, and the parts that are queued behind them. */
     struct list long_shards;
     struct list broker_channels; /* this loop's channels to other brokers (peer/channel.c) */
     struct store *store;         /* this loop's logs (data/storage/store.h) */
@@ -150,8 +152,8 @@ struct serving_loop {
 #include "broker/node/parts.def"
 };
 
-/* The address to which the data plane sends one kind of report (reports.h): the loop, the function and the
- * object that receive the report in the control plane. */
+/* Says where the code that serves partitions sends one kind of report for the controller, such as ISR changes
+ * (reports.h): the event loop, the function and the object that receive the report. */
 struct report_inbox {
     struct loop *loop;
     msg_fn receive;
@@ -169,40 +171,56 @@ struct node {
     char cluster_id[64];
 
     /* the loops */
-    struct net_loop **net; /* the array is reallocated once, before the first image is published */
+    /* The event loops with connections. The array is reallocated once, before the first metadata image is
+     * published. */
+    struct net_loop **net;
     int n_net;
     struct serving_loops *serving; /* NULL if the node is no broker, or if the metadata isn't loaded yet */
     struct pool *pool;
     /* Decompresses records in the pool (base/compression/unpacker.h); NULL if `serving` is NULL. */
     struct unpacker *unpacker;
-    /* bucket/store/bucket.h; NULL if the node is no broker, or if bucket.url isn't set. */
+    /* The S3 bucket or shared directory (bucket/store/bucket.h); NULL if the node is no broker, or if
+     * bucket.url isn't set. */
     struct bucket *bucket;
-    struct bucket_health *bucket_health; /* node/bucket_health.h; NULL if `bucket` is NULL */
+    /* The counters and problems of tiered storage and the backup (node/bucket_health.h); NULL if `bucket` is
+     * NULL. */
+    struct bucket_health *bucket_health;
 
     /* shared by the control plane and the data plane */
-    struct net_shared *net_shared;       /* request/net.h: listeners, limits and the table of APIs */
-    const struct authorizer *authorizer; /* security/authorize.h; NULL if everything is allowed */
-    struct accounts *accounts;           /* the memory that each user holds (base/fairness/account.h) */
-    struct quotas *quotas;               /* security/quotas.h */
+    struct net_shared *net_shared; /* request/net.h: listeners, limits and the table of APIs */
+    /* Checks ACLs (security/authorize.h); NULL if everything is allowed. */
+    const struct authorizer *authorizer;
+    struct accounts *accounts; /* the memory that each user holds (base/fairness/account.h) */
+    struct quotas *quotas;     /* the clients' use of their quotas (security/quotas.h) */
     /* Certificates and login for connections to brokers (peer/dial.h); NULL for plain text. */
     struct client_security *to_brokers;
     /* Certificates and login for connections to controllers (peer/dial.h); NULL for plain text. */
     struct client_security *to_controllers;
-    struct leader_apis *leader_apis;                           /* peer/leader_apis.h */
-    struct lost_brokers *lost_brokers;                         /* node/lost_brokers.h */
-    struct seen_addresses *seen_addresses;                     /* net/seen_addresses.h */
-    struct state_memory state_memory;                          /* node/state_memory.h */
-    struct log_reports *log_reports;                           /* only the control loop uses this field */
-    struct report_inbox isr_inbox, directory_inbox, log_inbox; /* node/reports.h */
-    struct report_inbox health_inbox, tier_inbox;              /* node/reports.h */
+    /* The API versions that the active controller supports (peer/leader_apis.h). */
+    struct leader_apis *leader_apis;
+    /* The brokers that have probably just died (node/lost_brokers.h). */
+    struct lost_brokers *lost_brokers;
+    struct seen_addresses *seen_addresses; /* net/seen_addresses.h */
+    /* The memory for state that clients create, such as groups (node/state_memory.h). */
+    struct state_memory state_memory;
+    /* This broker's reports about its logs of partitions without a leader; only the control loop uses this
+     * field. */
+    struct log_reports *log_reports;
+    /* Where to send reports for the controller about ISR changes, log directories, and the logs of partitions
+     * without a leader (node/reports.h). */
+    struct report_inbox isr_inbox, directory_inbox, log_inbox;
+    /* Where to send reports for the controller about health problems and tiered storage (node/reports.h). */
+    struct report_inbox health_inbox, tier_inbox;
 
     struct control *control;       /* the control plane: controller/control.h */
     struct health_reports *health; /* this broker's health problems: registration/health_reports.h */
     /* The replication throttles, which the serving loops share (data/storage/throttle.h). */
     struct throttles *throttles;
-    /* monitor/monitor.h; NULL if the node is no broker and metrics.listener isn't set. */
+    /* Serves the status page and the metrics (monitor/monitor.h); NULL if the node is no broker and
+     * metrics.listener isn't set. */
     struct monitor *monitor;
-    /* services/registry/registry_port.h; NULL if the node serves no schema registry. */
+    /* The schema registry's HTTP server (services/registry/registry_port.h); NULL if the node serves no
+     * schema registry. */
     struct registry_port *registry_port;
 #define NODE_PART(field, type, ...) struct type *field;
 #include "broker/node/parts.def"

@@ -15,8 +15,9 @@ struct publisher *publisher_new(struct node *node, struct loop *control, struct 
 void publisher_add_slot(struct publisher *p, struct image_slot *slot, struct loop *loop, bool serves_requests,
                         void (*adopted)(struct image_slot *, const struct published *,
                                         const struct published *));
-/* Wakes the loops that serve requests at once, because a response waits until they have the newest image.
- * Otherwise they are woken within WAKE_MS (publisher.c). */
+/* Wakes the event loops that serve requests at once, so that they switch to the newest metadata image. Call
+ * it when a response waits for that switch. Without this call, the loops are woken within WAKE_MS
+ * (publisher.c). */
 void publisher_wake_now(struct publisher *p);
 /* Returns the lowest metadata offset among the current images of the loops that serve requests. */
 int64_t publisher_adopted_offset(const struct publisher *p);
@@ -25,14 +26,16 @@ void publisher_on_adopted(struct publisher *p, void (*on_adopted)(void *arg), vo
 /* Computes the settings that result from the image that was loaded at the start. Call it before anything is
  * published. */
 void publisher_load_config(struct publisher *p, const struct image *image);
-/* Call it before you publish a metadata snapshot that has come from the quorum's leader. Notes whether the
- * snapshot may come from a restored backup (published.possible_restores). */
+/* Notes whether a metadata snapshot from the quorum's leader may come from a restored backup, and if so
+ * counts it in published.possible_restores. Call it before you publish the snapshot. */
 void publisher_note_snapshot(struct publisher *p, const struct image *snapshot);
-/* Sends the image to all loops. Does nothing if this image was also the last to be published. */
+/* Sends the metadata image to all event loops. Does nothing if this image was also the last to be
+ * published. */
 void publisher_publish(struct publisher *p, struct image *image);
 /* Returns the settings that are in force on the control loop. */
 const struct config *publisher_config(const struct publisher *p);
-/* After this call nothing more is published, so the loops may stop. */
+/* Stops publishing metadata images, so that the event loops that receive them may stop. */
 void publisher_stop(struct publisher *p);
-/* Call it only after all loops that have a slot have stopped. */
+/* Frees the publisher, and releases the metadata images that it holds. Call it only after all event loops
+ * that receive images have stopped. */
 void publisher_drop(struct publisher *p);

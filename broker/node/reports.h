@@ -14,7 +14,7 @@
 struct report {
     struct msg call;
     struct list link; /* for the receiver's own lists */
-    void *receiver;   /* copied from the inbox */
+    void *receiver;   /* the object that handles the report, copied from the node's struct report_inbox */
 };
 
 /* ---- a leader proposes another ISR ---- */
@@ -76,7 +76,8 @@ struct directory_report {
 };
 
 void report_directory_chosen(struct node *node, struct partition_id partition, struct uuid dir);
-/* May be called again for the same directory. */
+/* Tells the controller that the log directory `dir` has gone offline. May be called again for the same
+ * directory. */
 void report_directory_failed(struct node *node, struct uuid dir);
 /* Asks the controller to take this broker's replica, which lies in `dir`, out of the ISR. Only Kafka's
  * controllers are asked. weir's controllers make that decision themselves, from the health problems that the
@@ -94,8 +95,8 @@ struct log_report {
     struct log_summary log;
 };
 
-/* Reports this broker's log of a partition without a leader, in place of the partition's last report. If
- * `log` is NULL, withdraws the last report. */
+/* Sends the controller a summary of this broker's log of a partition without a leader, for the election. The
+ * summary replaces the partition's last report. If `log` is NULL, withdraws the last report. */
 void report_log(struct node *node, struct partition_id partition, const struct log_summary *log);
 
 /* ---- health problems: each report says that a problem has begun, changed or ended ---- */
@@ -104,10 +105,10 @@ struct directory_health {
     struct uuid dir;
     const char *path; /* as in log.dirs; lives as long as the node */
     bool full, hanging;
-    /* True if a serving loop or the epoch journal stands still, which may stop this directory's partitions
-     * too. */
+    /* True if an event loop with partitions hangs, or the writes of the epoch journal
+     * (data/storage/epoch_writer.h) are stuck. Either may stop this directory's partitions too. */
     bool blocked;
-    /* The directory of the epoch journal if the journal stands still, else NULL; lives as long as the
+    /* The directory of the epoch journal if writes of that file are stuck, else NULL; lives as long as the
      * node. */
     const char *blocked_journal_dir;
 };
@@ -115,8 +116,8 @@ void report_directory_health(struct node *node, struct directory_health health);
 
 struct leader_health {
     int32_t id;
-    /* True if the reporting loop's fetches can't reach that leader. One loop's reports about one leader
-     * alternate, beginning with true. */
+    /* True if the reporting event loop's fetches can't reach the leader `id`. One loop's reports about one
+     * leader alternate, beginning with true. */
     bool unreachable;
 };
 void report_leader_health(struct node *node, struct leader_health health);
@@ -157,8 +158,8 @@ struct health_wait {
     struct msg *call;
     enum err *result;
 };
-/* Completes `call` when the controller has received all health reports that this loop has made so far. If
- * this broker stops first, *result is E_REPLICA_NOT_AVAILABLE. */
+/* Completes `call` when the controller has received all reports of health problems that the calling event
+ * loop has made so far. If this broker stops first, *result is E_REPLICA_NOT_AVAILABLE. */
 void report_await_health(struct node *node, enum err *result, struct msg *call);
 
 /* The message that carries any of the health reports above. The receiver frees the message. */

@@ -21,7 +21,7 @@ struct state_memory {
     struct heap *transactions;
     /* The active controller's limit for metadata, as learned from a heartbeat; 0 if unknown. */
     _Atomic size_t metadata_max;
-    /* loop_now() when a request was last refused for lack of this memory; 0 if never. */
+    /* For each kind of state, loop_now() when a request was last refused for lack of memory; 0 if never. */
     _Atomic int64_t refused_at[STATE_KINDS];
     _Atomic int64_t quiet_until_ns[STATE_KINDS];
 };

@@ -32,7 +32,8 @@ struct authentication {
     bool by_token; /* the session began with a delegation token */
     bool again;    /* this is a re-authentication: the state was AUTH_READY before */
     enum sasl_mechanism mechanism;
-    /* The SASL exchange in progress; in AUTH_TOKENS it is NULL while a job of the pool has it. */
+    /* The SASL exchange in progress. In the state AUTH_TOKENS, NULL means that a job of the thread pool is
+     * working on the exchange. */
     struct auth_exchange *exchange;
     struct slice name; /* the user's name, on the heap */
     int64_t ends_ns;   /* when the session expires; 0 if it never does */
@@ -51,7 +52,7 @@ bool authentication_allows(const struct authentication *a, enum auth_request wha
 enum err authentication_handshake(struct authentication *a, const struct sasl_rules *rules, struct heap *h,
                                   struct slice mechanism, bool bare, int64_t now_ns);
 
-/* Returns the memory of the exchange in progress. */
+/* Returns how many bytes of memory the SASL exchange in progress uses. */
 size_t authentication_bytes(const struct authentication *a);
 
 /* Takes the SASL exchange out of `a`, so that a slow step (sasl_server_is_slow()) can run in the thread pool.
@@ -65,7 +66,8 @@ struct auth_exchange *authentication_lend_exchange(struct authentication *a);
 bool authentication_is_lent(const struct authentication *a);
 void authentication_return_exchange(struct authentication *a, struct auth_exchange *x);
 void auth_exchange_step(struct auth_exchange *x, struct slice token, const struct sasl_world *w);
-void auth_exchange_drop(struct auth_exchange *x, struct heap *h); /* NULL is fine */
+/* Frees the SASL exchange. `x` may be NULL. */
+void auth_exchange_drop(struct auth_exchange *x, struct heap *h);
 
 struct auth_result {
     struct slice token;  /* the server's SASL reply; valid until authentication_free_finished_exchange() */

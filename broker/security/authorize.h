@@ -16,12 +16,12 @@ struct authorizer {
     bool allow_everyone;     /* allow.everyone.if.no.acl.found */
 };
 
-/* Reads the settings, which must outlive `a`. Returns false if no authorizer is configured. */
+/* Fills `a` from the settings `c`, which must outlive `a`. Returns false if no authorizer is configured. */
 bool authorizer_init(struct authorizer *a, const struct config *c);
 bool authorizer_is_super_user(const struct authorizer *a, const struct principal *who);
 /* Returns true if the super users or the ACLs in `image` allow the operation `q`. `image` is NULL until this
  * node has loaded the metadata; only super users may do anything then. */
 bool authorizer_allows(const struct authorizer *a, const struct image *image, const struct acl_question *q);
-/* Returns true if the client may do q->op to at least one resource of the type. */
+/* Returns true if the client may do q->operation to at least one resource of the type q->type. */
 bool authorizer_allows_some(const struct authorizer *a, const struct image *image,
                             const struct acl_question *q);

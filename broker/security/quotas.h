@@ -38,7 +38,8 @@ int32_t quotas_use(struct quotas *q, const struct image *i, const struct quota_c
  * So a user whose producers use up the quota can still register a schema. */
 int32_t quotas_charge_schemas(struct quotas *q, const struct image *i, struct slice user, size_t bytes,
                               int64_t now_ns);
-/* Counts a new connection against the quota of its address. */
+/* Counts a new connection against the quota of the client's address `ip`. Returns the throttle time in ms, or
+ * 0 if the address has no quota or hasn't exceeded it. */
 int32_t quotas_charge_connection(struct quotas *q, const struct image *i, const uint8_t ip[16],
                                  int64_t now_ns);
 /* Returns the largest amount that the client's quota `name` can allow at once. A larger fetch would be

@@ -16,7 +16,8 @@
 enum { NODE_PORT = 9092 }; /* the default port for clients */
 
 enum node_kind {
-    NODE_GIVEN,   /* the operator has given complete settings, as in Kafka, so there are no presets */
+    /* The operator has given complete settings, as in Kafka, so the node derives no default settings. */
+    NODE_GIVEN,
     NODE_ALONE,   /* a single node */
     NODE_CLUSTER, /* one of cluster.nodes, or a pod that is a voter of the quorum */
     NODE_JOINS,   /* a broker that joins the cluster in cluster.join, or a pod that is no voter */
@@ -36,15 +37,16 @@ struct node_source {
 };
 struct node_presets {
     enum node_kind kind;
-    const char *v[38]; /* the presets, as "name=value" */
+    const char *v[38]; /* the default settings that the node has derived, as "name=value" */
     int n;
     VECTOR(const char *) overrides; /* settings as "name=value", which replace the operator's values */
     int place;                      /* this node's position in cluster.nodes, counted from 1 */
-    const char *host;               /* the advertised host, if the presets set it */
+    const char *host;               /* the advertised host, if the derived default settings set it */
     struct secured secured;         /* the results of secure=true; empty without that setting */
     struct presets_error error;
 };
-/* Computes the presets for the node whose settings `from` describes. `world` gives the config providers their
- * access to the outside, such as files. Returns false on failure, and then out->error says why. */
+/* Computes the default settings (presets), such as roles and listeners, for the node whose own settings
+ * `from` describes. `world` gives the config providers their access to the outside, such as files. Returns
+ * false on failure, and then out->error says why. */
 bool node_presets_find(struct io *io, const struct config_world *world, struct arena *arena,
                        const struct node_source *from, struct node_presets *out);

@@ -51,9 +51,9 @@ struct part_event {
     struct call_group *stops;          /* each component that begins to stop adds a call to this group */
 };
 
-/* One stage of a node's start or stop. The name of each field says on which loops its function runs. The next
- * stage begins when the functions have completed `call` on all of these loops. A table of stages ends with an
- * empty row. */
+/* One stage of a node's start or stop. The name of each field says on which event loops its function runs.
+ * The next stage begins when the functions have completed `call` on all of these loops. A table of stages
+ * ends with a zeroed entry. */
 struct stage {
     void (*control)(struct server *s, struct msg *call);
     void (*acceptor)(struct server *s, struct msg *call);
@@ -80,7 +80,8 @@ struct server {
     const struct stage *stages; /* the table of stages that is running, or ran last */
     const struct stage *stage;  /* the current row of `stages`; NULL once the start is complete */
     struct msg stage_call;
-    struct msg *waiting_stage; /* the call of a stage that waits for an event: see stage_resume() */
+    /* The call of a stage of the start or stop that waits for an event; stage_resume() completes the call. */
+    struct msg *waiting_stage;
     /* Set by a stage that fails on another loop; the node stops when that stage has ended. */
     enum err start_err;
     char start_why[400];
@@ -94,15 +95,15 @@ struct server {
     int64_t broker_epoch;
     enum phase phase;
     bool leaving; /* a controlled shutdown is in progress */
-    /* What server_may_lack_records() returned when the stop began. The value is stored in the marker file of
-     * the clean shutdown. */
+    /* True if this broker's logs may have lacked records when the stop began (server_may_lack_records()). The
+     * value is stored in the marker file of the clean shutdown. */
     bool may_lack_records;
     bool restarts; /* true if the node stops in order to start again */
     bool serves;   /* true if the node has the broker role */
     enum err why;  /* the reason for the stop */
     char why_text[800];
     struct reloader *reloader; /* NULL until the first metadata image is published */
-    struct timer reminder;     /* logs what `waiting_stage` waits for */
+    struct timer reminder;     /* the timer that logs what the start or the stop is waiting for */
     struct timer service_tick; /* the timer for the periodic notifications of service.c */
     struct addr monitor_at;    /* the address of metrics.listener; port 0 if that isn't set */
     struct addr registry_at;
@@ -130,7 +131,9 @@ void server_stop(struct server *s, const char *why);
 void server_fail(struct server *s, enum err err, const char *what, const char *advice);
 /* Like server_fail(), but uses `message` as it is, without adding the text of `err`. */
 void server_fail_with_message(struct server *s, enum err err, const char *message);
-void server_free(struct server *s); /* Call it after the last stage of the stop. */
+/* Frees the server, calls options.stopped or options.restart, and ends the control loop. Call it after the
+ * last stage of the stop. */
+void server_free(struct server *s);
 /* start.c */
 /* Resolves the listener's host to its first address, and reads the listener's certificates. May block. */
 enum err listener_prepare(struct io *io, const struct config *c, const struct config_listener *l, char *why,
@@ -154,8 +157,8 @@ void server_register(struct server *s, struct msg *call);
  * stops. */
 void server_leave(struct server *s);
 /* parts.c */
-/* Passes the event to all components (node/parts.def) of `owner`, which is the node or one of its loops, as
- * `of` says. */
+/* Passes the event `e`, such as creation, a new metadata image or a stop, to all components (node/parts.def)
+ * of `owner`. `of` says whether `owner` is the node or one of its event loops. */
 void parts_run(enum part_owner of, void *owner, struct part_event e);
 /* threads.c */
 int serving_loop_count(const struct node *n);
@@ -167,7 +170,8 @@ void loops_free(struct server *s);
 struct reloader *reloader_start(struct server *s);
 /* Completes `call` when the newest settings are applied. */
 void reloader_await(struct reloader *r, struct msg *call);
-/* The caller frees the reloader with heap_free(), after control_stop(). */
+/* Stops the periodic reloading of settings and certificates, and completes `call` when the newest settings
+ * are applied. The caller frees the reloader with heap_free(), after control_stop(). */
 void reloader_stop(struct reloader *r, struct msg *call);
 /* Returns true if this broker's logs may lack records: this process began after a crash or from an older copy
  * of the disk, and some of its replicas haven't caught up since. A clean stop must record that. Otherwise the

@@ -13,9 +13,9 @@ void audit_request(const struct request *r);
  * between which the loop serves other connections, and then calls done(). */
 void audit_list_request(struct request *r, void (*done)(struct request *r));
 
-/* For protocols other than Kafka's, such as the schema registry's. Call it on a serving loop, before making a
- * change. Returns false if the change must be refused, because the user has too many audit lines that aren't
- * written yet. */
+/* Returns true if the user may make another change now. Returns false if the change must be refused, because
+ * the user has too many audit lines that aren't written yet. This function is for protocols other than
+ * Kafka's, such as the schema registry's. Call it on a serving loop, before making the change. */
 bool audit_admits_change(const struct caller_identity *c);
 /* Writes `what` to the audit log, after the change was made. Format any name that a client has chosen with
  * client_name_text(). */

@@ -19,13 +19,16 @@ struct net;
 struct request;
 
 struct audit_backlog {
-    struct list charges; /* the unwritten lines that count in accounts, in the order of the log */
-    struct list waiting; /* requests that wait to be admitted, linked by net_request.turn */
-    struct timer check;  /* runs while either list has entries */
+    /* The unwritten audit lines that count in users' accounts, in the order of the log. */
+    struct list charges;
+    /* Requests that wait until their user has fewer unwritten audit lines; linked by net_request.turn. */
+    struct list waiting;
+    struct timer check; /* runs while `charges` or `waiting` has entries */
 };
 
 void audit_backlog_init(struct audit_backlog *b);
-void audit_backlog_stop(struct audit_backlog *b); /* after the loop's last request */
+/* Stops tracking unwritten audit lines. Call it after the event loop's last request has ended. */
+void audit_backlog_stop(struct audit_backlog *b);
 /* Returns true if `user` may cause more audit lines. Returns false, and says so in the node's log, if the
  * user has too many lines that aren't written yet. */
 bool audit_backlog_admits(struct net *net, struct account *user, const struct addr *peer);

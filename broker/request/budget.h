@@ -24,7 +24,7 @@ enum { CLIENT_SLOTS = 256, CLUSTER_SLOTS = 64, BUDGET_SLOTS = CLIENT_SLOTS + CLU
 struct budget {
     int64_t max;
     _Atomic int64_t used;
-    /* Until this time, some user with a small share counts as waiting for memory of this budget. */
+    /* Until this time, some user who holds little memory counts as waiting for memory of this budget. */
     _Atomic int64_t wanted_until;
 };
 
@@ -52,21 +52,25 @@ void budgets_init(struct budgets *b, int64_t max, uint64_t seed);
 int64_t budgets_used(const struct budgets *b);
 int64_t budget_request_max(const struct budget *b);
 
-/* Returns the slot that counts the memory of a client. `user` is a principal's name or an address. Slots are
- * found by a hash, so different users may get the same slot. */
+/* Returns the slot, a pair of counters, in which the memory of a client's requests and responses counts.
+ * `user` is a principal's name or an address. Slots are found by a hash, so different users may get the same
+ * slot. */
 struct budget_slot *budget_slot_of_client(struct budgets *b, struct slice user);
-/* Returns a slot of the cluster's budget, for one connection of another node. */
+/* Returns the slot (a pair of memory counters) for one connection of another node. The slot belongs to the
+ * memory budget for requests between nodes. */
 struct budget_slot *budget_slot_of_node(struct budgets *b);
 struct budget_slot *budget_slot_of_unauthenticated(struct budgets *b);
 
-/* Reserves memory for a new request or response. Returns false if the share may not take that much now. The
- * share then counts as waiting for memory during the next second. */
+/* Reserves memory for a new request or response, in one user's share of the memory for requests. Returns
+ * false if the user may not take that much now. The user then counts as waiting for memory during the next
+ * second. */
 bool share_try_reserve(struct share *s, int64_t bytes, int64_t now);
 /* Like share_try_reserve(), but with the higher limit for small requests. So heartbeats and Metadata requests
  * go on while the same user's large requests wait. */
 bool share_try_reserve_small(struct share *s, int64_t bytes);
-/* Adds `bytes` to the share, even beyond the share's limit. A negative number releases memory. Returns false
- * if the share is now more than twice the free part of the budget, so that its requests may not grow. */
+/* Adds `bytes` to the memory that one user's requests hold (the user's share), even beyond the share's limit.
+ * A negative number releases memory. Returns false if the share is now more than twice the free part of the
+ * budget, so that the user's requests may not grow. */
 bool share_charge(struct share *s, int64_t bytes);
 bool share_may_wait(const struct share *s);
 /* Returns true if some request or response waits for the memory that this share holds. */

@@ -9,11 +9,12 @@
 struct net_loop;
 
 struct caller_identity {
-    const struct net_loop *net; /* the loop, whose metadata image has the ACLs */
+    const struct net_loop *net; /* the event loop whose metadata image has the ACLs */
     struct client_log *log;     /* limits the rate of log lines about denials */
     const struct principal *principal;
     const struct addr *peer;
-    const char *request_name; /* for the audit log: an API, or a route's path */
+    /* Names the request in the audit log: the name of a Kafka API, or the path of an HTTP route. */
+    const char *request_name;
 };
 
 /* Returns true if the caller may do `op` to the resource. Each denial is written to the audit log, and so is

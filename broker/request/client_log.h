@@ -15,7 +15,7 @@ enum { CLIENT_LINES_MAX = 20, CLIENT_LOG_S = 10, CLIENT_LOG_ROWS = 256, CLIENT_N
 struct client_log {
     struct io *io;
     struct loop *loop;
-    struct timer period; /* runs while there are rows */
+    struct timer period; /* ends the current period of the rate limit; runs while `rows` has entries */
     int n;
     struct client_lines {
         uint8_t ip[IP_BYTES];
@@ -27,7 +27,8 @@ struct client_log {
 /* Returns true if the caller shall write a log line of this kind about the client `peer`. Returns false if
  * that address has reached its limit; the line is then only counted. */
 bool client_log_admits(struct client_log *log, const struct addr *peer, enum trace_id kind);
-/* Ends the current period, and logs how many lines were left out. */
+/* Ends the current period of the rate limit, and logs how many lines about clients were left out in that
+ * period. */
 void client_log_flush(struct client_log *log);
 
 /* Like TRACE(), but within the rate limit for the address `peer`. The line begins with that address. */

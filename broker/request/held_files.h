@@ -17,13 +17,15 @@
 struct request;
 
 struct held_files {
-    struct account *account; /* NULL until request_held_files() */
+    /* The account of the request's user; NULL until request_held_files() is called. */
+    struct account *account;
     size_t max;
     struct accounts *accounts;
     _Atomic int n;
 };
 
-/* Returns the request's count of open files. Call it on the request's loop. */
+/* Returns the counter of the segment files that the request holds open. Call it on the request's event
+ * loop. */
 struct held_files *request_held_files(struct request *r);
 /* Returns true if the request may hold one more file open. `is_first` says that the file would be the
  * request's first. `h` is NULL for a reader that has no limit. */

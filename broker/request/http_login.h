@@ -16,8 +16,8 @@
 #include "net/http/queue.h"
 
 struct http_logins {
-    struct net_loop *net; /* the loop, whose metadata image has the SCRAM users */
-    const char *listener; /* for log lines */
+    struct net_loop *net; /* the event loop whose metadata image has the SCRAM users */
+    const char *listener; /* the port's name, for log lines */
     struct http_queue turns;
     struct pool_queue queue;
     struct login_cache cache;
@@ -26,7 +26,8 @@ struct http_logins {
 
 /* Creates the login state of one HTTP port. May be called on any loop. */
 struct http_logins *http_logins_new(struct net_loop *net, const char *listener, int waiting_max);
-void http_logins_drop(struct http_logins *all); /* after the last request; NULL is fine */
+/* Frees the login state of an HTTP port, after the port's last request. `all` may be NULL. */
+void http_logins_drop(struct http_logins *all);
 
 enum http_login_ways { LOGIN_BY_PASSWORD, LOGIN_BY_PASSWORD_OR_TOKEN };
 /* http_login() authenticates an HTTP request. Call it from the admit() callback of a port that requires

@@ -16,7 +16,7 @@ struct http_port { /* One HTTP port. The `arg` of each of the port's requests po
     struct http *http;
     struct http_logins *logins; /* NULL if clients don't log in by the Authorization header */
     struct key_fetch *keys;
-    bool holds_net; /* net_stop() waits for this port */
+    bool holds_net; /* true while net_stop() must wait for this port before the event loop stops */
     char machine[256];
     struct msg stop, *stopped;
 };
@@ -36,7 +36,9 @@ void http_port_init(struct http_port *p, enum http_listener which, struct http_o
  * the control loop, and only before that loop has asked the port to stop. */
 void http_port_renew_security(struct http_port *p, struct listener_security *renewed);
 enum err http_port_open(struct http_port *p);
-void http_port_stop(struct http_port *p, struct msg *call); /* like http_stop() */
+/* Closes the port's listener and all its connections. Completes `call` (base/call.h) when every request has
+ * ended. */
+void http_port_stop(struct http_port *p, struct msg *call);
 void http_port_drop(struct http_port *p);
 
 /* Which clients a port serves if a request's Host header isn't one of this node's names. The check protects
@@ -44,8 +46,8 @@ void http_port_drop(struct http_port *p);
  * lets the page read the responses. Such a request has the page's host name in its Host header. */
 enum other_names {
     OTHER_NAMES_NOBODY,
-    /* Any client but a browser, provided that the port is open to other machines. A program may know this
-     * node by any name. */
+    /* Under a host name that isn't this node's, the port serves any client but a browser, provided that the
+     * port is open to other machines. The reason is that a program may know this node by any name. */
     OTHER_NAMES_PROGRAMS,
     OTHER_NAMES_EVERYBODY
 };

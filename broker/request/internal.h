@@ -35,17 +35,19 @@ enum {
     LONG_KEPT_BYTES = 4 << 20, /* the largest long response that is cached for identical requests */
     MEMORY_RETRY_NS = 2000000, /* how often a loop retries requests and responses that wait for memory */
     SLOW_CHECK_NS = NS_PER_S,  /* how often slow connections are looked for */
-    /* While other requests wait for memory, a connection must transfer this much of its request or response
-     * in each SLOW_NS. */
+    /* While other requests wait for memory, a connection must transfer this many bytes of its request or
+     * response in each period of SLOW_NS, or the connection is closed. */
     SLOW_BYTES = 128 * 1024,
     SLOW_NS = 2 * NS_PER_S, /* a connection that transfers less than SLOW_BYTES in this time is closed */
-    /* While other requests wait for memory, a connection may hold more than this behind a waiting request
-     * only for SLOW_NS. */
+    /* A connection's oldest request may wait, as a Fetch does, and so hold back the responses to later
+     * requests. If those later requests hold more than this many bytes for SLOW_NS, while other requests wait
+     * for memory, the connection is closed. */
     BLOCKED_BYTES = 32 * 1024,
     /* How many disk reads a loop runs at a time for TLS connections, to get records that left the page cache
      * before they were encrypted. */
     TLS_FILE_READS = 4,
-    /* Before the login, a request's buffer starts with at most this size, and doubles whenever it is full. */
+    /* Until the client has logged in, a request's buffer starts with at most this size, and doubles whenever
+     * the buffer is full. */
     LOGIN_FRAME_FIRST = 512,
     /* How many connections beyond a listener's limit each loop keeps, to see whether they come from nodes
      * (nodes.c). */
@@ -67,24 +69,31 @@ struct net_request;
 /* Counts the connection for its user, once the user is known. Returns false if that user has too many
  * connections; the caller must then close this connection. */
 bool admission_admit_user(struct conn *c);
-/* Call it when the length prefix of a request has arrived. Reserves memory, and starts to read the request.
- * Returns false if the connection has to wait for memory, or is closed because the request is too large. */
+/* Reserves memory for the connection's next request, and starts to read that request. Call it when the
+ * request's length prefix has arrived in c->head. Returns false if the connection has to wait for memory, or
+ * is closed because the request is too large. */
 bool admission_admit_frame(struct conn *c);
-/* The callback of the timer net.retry. */
+/* Tries again to reserve memory for each connection whose next request waits for memory. This is the callback
+ * of the timer net.retry. */
 void admission_retry(struct timer *timer);
-/* Notes whether the client id is that of a broker. Call it for each request. */
+/* Sets c->has_broker_client_id if `client_id` has the form that brokers use, such as "broker-1", and clears
+ * the field otherwise. Call it for each request. */
 void admission_note_client_id(struct conn *c, struct slice client_id);
 bool budget_slot_is_cluster(const struct net *net, const struct budget_slot *a);
-/* Sets r->payer (metadata/payer.h). Call it once the request has its principal, address and client id. */
+/* Sets r->payer if the request's client id names another user who shall be charged for the request, and the
+ * logged-in user has the permission for that (metadata/payer.h). Call it once the request has its principal,
+ * address and client id. */
 void request_find_payer(struct request *r);
 /* Counts the memory of `q`, a request inside the Envelope `outer`, for the client that sent `q`. From now on,
  * the Envelope's own memory counts for that client too. */
 void request_start_charging_embedded(struct net_request *q, struct net_request *outer);
-/* Counts the memory of a request from this node itself in the cluster's budget. */
+/* Starts to count the memory of a request that this node sends to itself. The memory counts in the budget for
+ * requests between nodes (budget.h). */
 void request_start_charging_local(struct net_request *q);
 /* Gives all the request's memory back to its budget. */
 void request_end_charging(struct net_request *q);
-/* Counts memory that the request already uses outside its arenas. A negative number releases it. */
+/* Counts `bytes` of memory that the request already uses outside its arenas against the memory budget of the
+ * request's user. A negative number releases memory. */
 void request_charge(struct net_request *q, int64_t bytes);
 /* Counts all the request's memory against the memory limit of its connection. */
 void request_charge_to_conn(struct net_request *q);
@@ -96,9 +105,10 @@ void memory_exceeded_log(struct net *net, const struct addr *peer, const char *r
 
 struct response_queue {
     struct net *net;
-    struct list small;          /* responses that fit one page so far, linked by net_request.turn */
-    struct list waiting;        /* responses that need more pages */
-    struct list large;          /* responses that may allocate more pages */
+    /* Responses that so far fit into one page (a buffer of encoded elements); linked by net_request.turn. */
+    struct list small;
+    struct list waiting;        /* responses that wait for memory for more buffers of encoded elements */
+    struct list large;          /* responses that may allocate more buffers of encoded elements */
     struct long_response *kept; /* the newest response that equal requests may reuse */
     struct timer retry;         /* runs while responses are waiting */
     struct msg msg;
@@ -106,10 +116,11 @@ struct response_queue {
 };
 
 void response_queue_init(struct response_queue *l, struct net *net);
-/* Queues the building of a long response, if the connection's oldest request needs one. Call it when nothing
- * is being sent. */
+/* If the connection's oldest request needs a long response (one that is encoded in steps, see
+ * long_response.h), queues the building of that response. Call it when the connection isn't sending. */
 void long_start_if_first(struct conn *c);
-void long_drop_cached(struct net *net); /* frees the cached response */
+/* Frees the response that the event loop has cached for identical requests. */
+void long_drop_cached(struct net *net);
 void long_response_unref(struct long_response *a);
 /* If r->out has an array with many elements, begins to encode the response in steps and returns true.
  * Otherwise returns false. */
@@ -128,25 +139,27 @@ struct net {
     struct heap *heap;
     struct list waiting; /* connections whose next request waits for memory, linked by conn.wait */
     struct timer retry;  /* runs while connections wait for memory */
-    /* For each budget slot: true if a connection of that slot waits for memory. */
+    /* For each budget slot, which counts one user's memory (budget.h): true if a connection of that slot
+     * waits for memory. */
     bool slot_waits[BUDGET_SLOTS];
-    /* For each budget slot: the bytes of the requests in progress that come from producers that a slow disk
-     * has throttled. */
+    /* For each budget slot, which counts one user's memory (budget.h): the bytes of the requests in progress
+     * that come from producers that a slow disk has throttled. */
     int64_t slot_throttled[BUDGET_SLOTS];
     struct list conns; /* all connections of this loop, the longest idle first */
     /* Requests that are being read, or whose responses are being sent; linked by net_request.turn. */
     struct list transfers;
     int n_conns;
-    /* The connections that the acceptor has assigned to this loop; also changes when a connection moves
-     * (nodes.c). */
+    /* How many connections the accepting event loop has assigned to this event loop. The number also changes
+     * when a connection moves to another loop (nodes.c). */
     _Atomic int n_admitted;
     int n_leaving;    /* connections on their way to another loop */
     int n_requests;   /* requests in progress, including those whose connection has closed */
-    int n_fetches;    /* key fetches in progress (key_fetch.c) */
+    int n_fetches;    /* fetches of OAUTHBEARER's verification keys that are in progress (key_fetch.c) */
     int n_http_ports; /* open HTTP ports on this loop, whose requests may still add to the audit log */
     struct timer idle;
     struct timer grace;
-    struct timer slow; /* runs while there are transfers */
+    /* Looks for connections that transfer too slowly; runs while `transfers` has entries. */
+    struct timer slow;
     struct client_log log;
     struct audit_backlog audit;
     struct response_queue response_queue;
@@ -176,48 +189,61 @@ struct net {
 struct net_request {
     struct request r;
     struct net *net;
-    struct bytes buf;     /* holds the frame; kept for reuse while it is small */
+    /* Holds the request's bytes as they arrived; kept for reuse while the buffer is small. */
+    struct bytes buf;
     struct arena decoded; /* holds r.in */
-    /* The encoded response, without its records and without the pages of a long response. Those are sent from
-     * where they are, without a copy. */
+    /* The encoded response, without its record batches, and without the array of a long response
+     * (long_response.h). The batches and that array are sent from where they are, without a copy. */
     struct bytes encoded;
     struct part inline_parts[PARTS_INLINE];
     struct part *parts;
     int n_parts;
-    /* The size of the whole response, including records and pages. */
+    /* The bytes of the whole response, including the record batches and a separately encoded array
+     * (long_response.h). */
     size_t response_bytes;
-    void (*begin)(struct request *r, struct long_plan *plan); /* starts a long response */
+    /* Starts to build a response that is encoded in steps (long_response.h). */
+    void (*begin)(struct request *r, struct long_plan *plan);
     struct long_plan plan;
     struct element_steps *steps; /* the progress of request_for_each() */
     /* Runs when the request no longer has to wait for the audit log. */
     void (*on_admitted)(struct request *r);
     struct list turn; /* in net.transfers, or in the loop's response_queue or audit_backlog */
-    /* Bytes of the request that were read, or of the response that were sent, by transferred_at. */
+    /* How many bytes of the request had been read, or of the response had been sent, at the time
+     * transferred_at. */
     int64_t transferred;
     int64_t transferred_at;
-    struct long_response *response; /* the encoded pages, if the response is a long one */
-    struct published *held;         /* keeps the image and settings alive while the long response is built */
-    int16_t error;                  /* the first error code in the response; 0 if there is no error */
-    /* By how much this request's throttle time has prolonged the connection's pause. */
+    /* The encoded array, if the response is encoded in steps (long_response.h). */
+    struct long_response *response;
+    struct published *held; /* keeps the image and settings alive while the long response is built */
+    int16_t error;          /* the first error code in the response; 0 if there is no error */
+    /* How many ms this request's throttle time has added to the time during which the connection isn't
+     * read. */
     int32_t paused_ms;
-    bool waits_for_disk;   /* a slow disk has caused paused_ms, and not a quota */
+    bool waits_for_disk;   /* true if a slow disk has caused paused_ms, false if a quota has */
     bool is_between_nodes; /* set by request_exempt_from_quota() */
     /* The client's counter for `weir top`; NULL if the request isn't counted. */
     struct load_counter *load;
-    /* The size of the frame, which is kept here because the frame may be freed early. */
+    /* The size of the request as it arrived. The size is kept here because the request's bytes may be freed
+     * early. */
     size_t request_bytes;
-    struct budget_slot *slot; /* the budget slot in which the request's memory counts */
-    /* Bytes of the frame, the encoded response and the request's initial buffers. */
+    struct budget_slot *slot; /* the per-user counters in which the request's memory counts (budget.h) */
+    /* The memory that counts against the user's budget for the received bytes, the encoded response and the
+     * request's initial buffers. */
     int64_t charged;
     /* Bytes that the request's arenas have allocated since the request started, on any loop. */
     _Atomic int64_t grown;
     int64_t growth_max;
     struct allowance allowance; /* limits how much the request's arenas may allocate */
-    int64_t conn_charged;       /* how much this request adds to conn.held */
-    int64_t throttled;          /* how much this request adds to net.slot_throttled */
-    struct account *account;    /* NULL until request_account() */
+    /* How many bytes this request adds to conn.held, the memory of the connection's requests. */
+    int64_t conn_charged;
+    /* How many bytes this request adds to net.slot_throttled, the memory of throttled producers. */
+    int64_t throttled;
+    /* The account of the user who is charged; NULL until request_account() is called. */
+    struct account *account;
     struct held_files files;
-    struct principal principal; /* copied from the connection, or from `local` */
+    /* The request's user, copied from the connection, or from `local` for a request of this node to
+     * itself. */
+    struct principal principal;
     struct addr peer;
     /* The Envelope that contained this request, if any; such a request has no connection. */
     struct request *outer_request;
@@ -226,7 +252,8 @@ struct net_request {
     /* The client for the audit log, as in "User:ann from 192.0.2.8"; NULL until the request's first audit
      * line. */
     char *who;
-    bool may_change;      /* request_may_change() has returned true for this request */
+    /* The audit log has room for this request's lines: request_may_change() has returned true. */
+    bool may_change;
     bool details_logged;  /* the request's fields have been written to the audit log */
     uint64_t last_logged; /* a hash of the last change that was written to the audit log */
     struct refusals refusals;
@@ -239,7 +266,7 @@ struct conn {
     struct stream stream;
     struct listener_security *security; /* NULL: plain text without SASL */
     struct authentication authentication;
-    struct account *account;  /* NULL until conn_account() */
+    struct account *account;  /* the account of the connection's user; NULL until conn_account() is called */
     struct timer login_timer; /* closes the connection after a late or failed authentication */
     /* Limits the connection until it has authenticated (pending_conns.h). */
     struct pending_conn unauthenticated;
@@ -249,21 +276,24 @@ struct conn {
     struct net_listener *net_listener;
     struct addr peer;
     int64_t arrived_at; /* loop_now() on the acceptor's loop, when the connection was accepted */
-    /* The end of the last time in which the connection wasn't read, because of a quota or of its own earlier
-     * requests. */
+    /* When the broker last resumed reading the connection, after a pause because of a quota or of the
+     * connection's own earlier requests. */
     int64_t held_back_until;
-    /* Carries the connection from the acceptor to its loop, and back when it has closed. */
+    /* The message that hands the new connection from the accepting event loop to the loop that serves it, and
+     * hands the connection back when it has closed. */
     struct msg msg;
     int ticket;
     /* The listener was full, so the connection doesn't count towards the listener's limit. */
     bool beyond_limits;
-    /* The connection is beyond the limits, and isn't yet known to come from a node (nodes.c). */
+    /* The connection is beyond the listener's limit on connections, and stays only if it turns out to come
+     * from another node. That isn't known yet (nodes.c). */
     bool on_trial;
     int32_t connections_max; /* the node's max.connections when this connection was accepted */
     bool is_counted;         /* the connection counts in its user's account */
     struct pending_conn trial;
     struct client_software software; /* the client's library; empty if not known */
-    /* The load counter of the last request; valid while the meter's generation equals load_generation. */
+    /* The counter for `weir top` in which the connection's last request was counted. The pointer is valid
+     * while net.client_load.generation equals load_generation. */
     struct load_counter *load;
     uint64_t load_generation;
     /* The connection's last OffsetCommit from a client that isn't a member of the group: a hash of the
@@ -278,17 +308,20 @@ struct conn {
     bool was_served;           /* the connection has had a response other than ApiVersions */
     bool has_broker_client_id; /* the client id is that of a broker */
     bool was_throttled;        /* a slow disk has throttled the connection's last Produce */
-    bool paused;               /* set by request_pause_connection() */
-    bool corked;               /* several frames are being parsed; their responses are sent together */
+    /* No further requests are read, because a handler has called request_pause_connection(). */
+    bool paused;
+    /* Several received requests are being parsed; their responses are then sent together. */
+    bool corked;
     bool sending;
     uint8_t got; /* how many bytes of `head`, the length prefix, have arrived */
     uint8_t head[4];
     int n_requests;
-    struct list link;         /* in net.conns; before that, in the listener's queue */
-    struct list wait;         /* in net.waiting */
-    struct budget_slot *slot; /* the budget slot for the connection's requests; NULL if not known yet */
-    /* Bytes of the frames of the connection's requests, plus all other memory of requests that wait or have
-     * finished. */
+    struct list link; /* in net.conns; before that, in the listener's queue */
+    struct list wait; /* in net.waiting */
+    /* The per-user counters for the memory of the connection's requests (budget.h); NULL if not known yet. */
+    struct budget_slot *slot;
+    /* The memory of the connection's requests, in bytes: the received bytes of all requests, plus all other
+     * memory of the requests that wait or have finished. */
     int64_t held;
     struct list requests; /* in order of arrival */
     struct list in_send;  /* requests whose responses the socket is sending */
@@ -298,11 +331,16 @@ struct conn {
     size_t stash_at, stash_len;
     size_t unsent;
     int64_t touched;
-    int64_t touched_sent;         /* sock.sent at the time `touched` */
-    struct conn_binding *binding; /* NULL unless request_bind_connection() has set it */
-    /* The loop's time for this connection's requests that no quota has counted yet. */
+    /* How many bytes the socket had sent at the time `touched`, the connection's last activity. */
+    int64_t touched_sent;
+    /* The object that is told when the connection closes; NULL unless request_bind_connection() has set
+     * it. */
+    struct conn_binding *binding;
+    /* The time that the event loop has spent on this connection's requests, and that hasn't been counted
+     * against the client's request time quota yet. */
     int64_t busy_ns;
-    /* The last request was one between brokers; see request_exempt_from_quota(). */
+    /* The connection's last request was a request between brokers, so client quotas don't apply; see
+     * request_exempt_from_quota(). */
     bool exempt;
     struct timer throttle; /* runs while the connection isn't read, because a client quota is used up */
     /* Runs while the connection's oldest request holds back the responses to later requests. */
@@ -334,11 +372,14 @@ void net_finish_stop_if_idle(struct net *net);
 void logins_init(struct net *net);
 void logins_drop(struct net *net);
 void login_wait_begin(struct conn *c);
-void login_wait_end(struct conn *c); /* call it when the connection has authenticated, or closes */
+/* Ends the timeout and the limits for a connection that hasn't logged in. Call it when the connection has
+ * authenticated, or closes. */
+void login_wait_end(struct conn *c);
 /* Returns true if the connection may send a request of this size in its state of authentication. After false,
  * the caller must close the connection. */
 bool login_frame_is_allowed(struct conn *c, size_t size);
-/* Enlarges the full buffer of c->reading, before the login. May close the connection. */
+/* Enlarges the buffer of the request that is being read (c->reading), when that buffer is full and the client
+ * hasn't logged in yet. May close the connection. */
 void login_frame_grow(struct conn *c);
 bool request_is_allowed(const struct conn *c, int16_t key);
 void token_dispatch(struct net_request *q);
@@ -357,7 +398,8 @@ enum request_route {
     ROUTE_MOVES,
     ROUTE_REFUSED /* close the connection: the listener is full */
 };
-/* Decides whether this loop handles the decoded request `r`. */
+/* Decides whether this event loop handles the decoded request `r`, or the request's connection moves to
+ * another loop, or the connection is refused. */
 enum request_route request_route(struct request *r);
 void trial_begin(struct conn *c);
 void nodes_conn_closed(struct conn *c);
@@ -375,16 +417,19 @@ struct account *open_account_of(const struct node *node, const struct principal 
 
 /* ---- The load of clients (load.c) ---- */
 
-/* Call it before the request's handler runs. Sets q->load if the request counts for `weir top`. */
+/* Begins to count the request in its client's load, for `weir top`: sets q->load to the client's counter,
+ * unless the request isn't counted. Call it before the request's handler runs. */
 void load_begin_request(struct net_request *q);
 void load_end_request(struct net_request *q);
 
 /* ---- Requests (dispatch.c, response.c) ---- */
 
 struct net_request *request_new(struct net *net, size_t frame_bytes);
-void request_free(struct net_request *q); /* may keep the request for reuse */
+/* Frees the request, but may keep its struct for reuse by a later request. */
+void request_free(struct net_request *q);
 void request_drop(struct net_request *q); /* frees the request without keeping it for reuse */
-void net_forget_frames(struct net *net);  /* frees the kept buffers of large frames */
+/* Frees the large receive buffers that the event loop has kept for reuse. */
+void net_forget_frames(struct net *net);
 /* Stops the request's stopwatch, and adds the request to the metrics. */
 void request_count(struct net_request *q);
 /* Decodes the body of a request whose API is known, and prepares `out` for the handler. Returns E_NOMEM if
@@ -392,12 +437,15 @@ void request_count(struct net_request *q);
 enum err request_decode_body(struct net_request *q, struct proto_request *head);
 void request_respond_embedded(struct net_request *q); /* responds to a request that came in an Envelope */
 void request_respond_local(struct net_request *q);
-void request_end_local(struct net_request *q, int16_t first_error); /* after q->local has got its response */
+/* Adds a request that this node has sent to itself to the metrics, and frees the request. Call it after
+ * q->local has got its response. */
+void request_end_local(struct net_request *q, int16_t first_error);
 /* Decodes a request that has arrived completely, and passes it to its handler. After false, the request has
  * been freed, and the caller must close the connection. */
 bool dispatch(struct net_request *q);
-/* Encodes the parts of a long response that come before and after its array, which is encoded already in
- * q->response. Call request_finish_encoded() afterwards. */
+/* Encodes the fields of a long response (long_response.h) that come before and after its array. The array,
+ * with `n` elements in `bytes` bytes, is encoded already in q->response. Call request_finish_encoded()
+ * afterwards. */
 enum err request_encode_long(struct net_request *q, int32_t n, size_t bytes);
 void request_finish_encoded(struct net_request *q, enum err err);
 
@@ -417,14 +465,16 @@ struct net_listener {
     struct listener_security *security; /* for new connections; NULL: plain text without SASL */
     /* Fetches the keys that verify OAUTHBEARER tokens; NULL if no keys need fetching. */
     struct key_fetch *keys;
-    /* This is the controller listener, which serves connections from the start, on the acceptor's loop. */
+    /* True for the controller listener, which serves connections from the node's start, on the event loop
+     * that accepts them. */
     bool early;
     bool between_brokers;
     /* On the controller listener, the loop that serves other nodes; otherwise NULL. */
     struct net_loop *cluster;
     int32_t connections_max;
     int n_conns;
-    /* Connections beyond the limit (conn.on_trial); the connections' loops lower this too. */
+    /* How many connections beyond the listener's limit are kept to see whether they come from other nodes
+     * (conn.on_trial). Atomic, because the connections' event loops also lower the number. */
     _Atomic int n_on_trial;
     struct rate rate;
     struct list waiting;
@@ -447,8 +497,9 @@ struct net_shared {
     /* When a request last waited for memory, and when a request last needed too much memory. 0 if that has
      * never happened. */
     _Atomic int64_t waited_at, exceeded_at;
-    atomic_bool serves; /* listeners_set_net_loops() has been called */
-    /* Only the acceptor's loop uses the following fields. */
+    /* True once listeners_set_net_loops() has named the event loops that serve new connections. */
+    atomic_bool serves;
+    /* Only the event loop that accepts connections uses the following fields. */
     struct loop *loop;
     struct net *acceptor;
     struct net_listener *net_listeners; /* allocated for NET_LISTENERS_MAX */
@@ -461,5 +512,6 @@ struct net_shared {
     struct timer again; /* fires when the next waiting connection may be accepted */
 };
 
-/* On the acceptor's loop: stops counting a closed connection and frees it. */
+/* Stops counting a closed connection, and frees the connection. Runs on the event loop that accepts
+ * connections. */
 void listener_conn_closed(struct msg *msg);

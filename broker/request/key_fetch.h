@@ -22,19 +22,20 @@ struct key_fetch;
  * authorities are trusted. Returns E_INVALID_CONFIG for a bad setting, or the error from reading a file. */
 enum err token_keys_new(struct io *io, const struct security_settings *settings, const char *url, char *why,
                         size_t why_size, struct token_keys **out);
-struct token_keys *token_keys_ref(struct token_keys *k); /* NULL is fine */
-void token_keys_unref(struct token_keys *k);             /* NULL is fine */
+struct token_keys *token_keys_ref(struct token_keys *k); /* adds a reference; `k` may be NULL */
+void token_keys_unref(struct token_keys *k);             /* drops a reference; `k` may be NULL */
 /* Returns the newest keys, which are valid until the current callback ends. Returns NULL if no keys have
  * arrived yet, or if `k` is NULL. */
 struct jwt_keys *token_keys_newest(const struct token_keys *k);
 
-/* Starts to fetch keys into `k` periodically. `listener` is the listener's name, for log lines. Call all
- * key_fetch_*() functions on the loop of `net`. */
+/* Starts to fetch the keys that verify OAUTHBEARER tokens periodically, from the URL of `k` into `k`.
+ * `listener` is the listener's name, for log lines. Call all key_fetch_*() functions on the event loop of
+ * `net`. */
 struct key_fetch *key_fetch_start(struct net *net, struct token_keys *k, const char *listener);
-/* Call it when the listener's settings have changed: `f` is the running fetch, and *k was made from the new
- * settings. Returns the fetch to use from now on. If the URL is unchanged, `f` is returned, and *k is
- * replaced by the keys of `f`. Otherwise `f` is stopped and a new fetch starts, and tokens are refused until
- * the new keys have arrived. `f` and *k may be NULL. */
+/* Adapts the periodic fetch of a listener's OAUTHBEARER keys to changed settings, and returns the fetch to
+ * use from now on. `f` is the running fetch, and *k was made from the new settings. If the URL is unchanged,
+ * `f` is returned, and *k is replaced by the keys of `f`. Otherwise `f` is stopped and a new fetch starts,
+ * and tokens are refused until the new keys have arrived. `f` and *k may be NULL. */
 struct key_fetch *key_fetch_renew(struct net *net, struct key_fetch *f, struct token_keys **k,
                                   const char *listener);
 /* Stops fetching keys and frees `f`, at once or when a fetch in progress has ended. net_stop() waits for

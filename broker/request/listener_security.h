@@ -32,8 +32,10 @@ enum err listener_security_new(struct io *io, const struct config *c, const stru
  * changes. Call it in the thread pool. */
 void listener_security_digest(struct io *io, const struct config *c, const char *listener,
                               uint8_t to[DIGEST_MAX]);
-struct listener_security *listener_security_ref(struct listener_security *s); /* NULL is fine */
-void listener_security_unref(struct listener_security *s);                    /* NULL is fine */
+/* Adds a reference; `s` may be NULL. */
+struct listener_security *listener_security_ref(struct listener_security *s);
+/* Drops a reference; `s` may be NULL. */
+void listener_security_unref(struct listener_security *s);
 
 /* Where the security code reads one listener's settings: listener.name.<listener>.* first, then the general ones. */
 struct listener_settings {

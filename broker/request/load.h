@@ -15,11 +15,12 @@
 struct net;
 struct request;
 
-/* Handlers call these three functions to count, for `weir top`, that a request has written bytes to a
- * partition, has read bytes from the partition, or has got an error for the partition. */
+/* These functions count a partition's load for `weir top`. Handlers call load_add_written() when a request
+ * has written bytes to the partition, load_add_read() when a request has read bytes, and load_add_error()
+ * when a request has got an error for the partition. */
 void load_add_written(const struct request *r, const struct partition_id *id, size_t bytes);
 void load_add_read(const struct request *r, const struct partition_id *id, size_t bytes);
 void load_add_error(const struct request *r, const struct partition_id *id, enum err err);
 
-/* Adds the load of this loop's clients, users, topics and partitions to `to`. */
+/* Adds to `to` the load that this event loop has measured for each client, user, topic and partition. */
 void load_report(struct net *net, struct load_sum *to);

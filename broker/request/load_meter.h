@@ -31,7 +31,8 @@ struct load_counter {
     int16_t last_error;
     /* True if a quota caused the last throttling, false if a slow disk did. */
     bool is_over_quota;
-    char software[LOAD_SOFTWARE_MAX]; /* the client's library, in a counter of a client */
+    /* The name of the client's library, if this counter measures a client. */
+    char software[LOAD_SOFTWARE_MAX];
     struct slice key;
     uint8_t key_bytes[];
 };
@@ -45,8 +46,9 @@ struct load_meter {
 void load_meter_init(struct load_meter *m, struct heap *heap, uint64_t seed);
 void load_meter_drop(struct load_meter *m);
 
-/* Starts a new window of time. Use load_meter_advance(), which does so when the current window has ended,
- * before any other use of the meter or its counters at `now_ms`. */
+/* Starts a new 5-second window in which the meter counts load. Don't call this directly: call
+ * load_meter_advance(), which starts a window if the current window has ended. Do so before any other use of
+ * the meter or its counters at `now_ms`. */
 void load_meter_begin_window(struct load_meter *m, int64_t now_ms);
 static inline void load_meter_advance(struct load_meter *m, int64_t now_ms)
 {
@@ -57,8 +59,8 @@ static inline void load_meter_advance(struct load_meter *m, int64_t now_ms)
 /* Returns the counter of `key`, and creates the counter if needed. If the meter has too many counters,
  * returns instead the counter of the key's first `owner_len` bytes, or of the empty key. */
 struct load_counter *load_meter_find(struct load_meter *m, struct slice key, size_t owner_len);
-/* Counts that the client is throttled for pause_ms from now. A pause that is longer than a window counts in
- * each window that it covers. */
+/* Counts that the client is throttled for pause_ms from now. A pause that is longer than the meter's 5-second
+ * window counts in each window that the pause covers. */
 void load_counter_add_pause(const struct load_meter *m, struct load_counter *c, int64_t now_ms,
                             int32_t pause_ms);
 

@@ -35,10 +35,10 @@ struct long_plan {
     uint32_t flags;
 };
 
-/* Call this instead of request_respond(), to build the response in steps. The request may be freed by the
- * time this returns. begin() runs when it is the request's turn, perhaps at once. begin() fills in `plan`,
- * and all of r->out except the long array. The response to a request from this node itself is built without
- * pauses. */
+/* Builds and sends the response in steps, between which the event loop serves other clients. Call this
+ * instead of request_respond(). The request may be freed by the time this returns. begin() runs when it is
+ * the request's turn, perhaps at once. begin() fills in `plan`, and all of r->out except the long array. The
+ * response to a request from this node itself is built without pauses. */
 void request_respond_long(struct request *r, void (*begin)(struct request *r, struct long_plan *plan));
 
 /* ---- for step() ---- */
@@ -54,4 +54,5 @@ void long_close(struct long_response *a);
  * up to a microsecond. */
 void long_count_work(struct long_response *a, int steps);
 struct arena *long_scratch(struct long_response *a); /* returns an arena that is emptied before each step */
-size_t long_bytes(const struct long_response *a);    /* returns the size of what is encoded so far */
+/* Returns how many bytes of the response's array are encoded so far. */
+size_t long_bytes(const struct long_response *a);

@@ -49,9 +49,11 @@ struct net_limits {
     struct listener_limit {
         int32_t connections_max;
         int32_t creation_rate;
-        /* * for each listener, in the order of opening: controller listeners come first. */
+        /* * max.connections and max.connection.creation.rate of each listener, in the order in which the
+         * listeners were opened: controller listeners come first. */
     } listeners[NET_LISTENERS_MAX];
-    /* * the overrides for single addresses; must stay valid until net_limits_set() replaces them. */
+    /* * max.connections.per.ip.overrides: the limits for single addresses. The array must stay valid until
+     * net_limits_set() replaces it. */
     const struct ip_limit *per_ip;
     int n_per_ip;
 };
@@ -85,20 +87,23 @@ struct net_shared *net_shared_new(struct node *n, const struct net_limits *limit
 /* Returns the API's handler, on whichever listener the API is served. Returns NULL if the API has no
  * handler. */
 const struct handler *net_handler(const struct net_shared *s, int16_t api_key);
-void net_shared_drop(struct net_shared *s); /* after every net has stopped and the listeners are closed */
+/* Frees the network state that the event loops share. Call it after every struct net has stopped and the
+ * listeners are closed. */
+void net_shared_drop(struct net_shared *s);
 struct net *net_new(struct net_shared *s, struct net_loop *loop);
 void net_free(struct net *net); /* call it after net_stop() has finished */
 
-/* Shuts down the connections of one loop, and must be called on that loop. No more requests are read, and
- * each request that waits gets its `on_shutdown` callback. Each connection closes when its responses have
- * been sent, or after grace_ns. The message `call` is returned to the caller when no connection and no
- * request is left. */
+/* Shuts down the connections of one event loop, and must be called on that loop. No more requests are read,
+ * and each request that waits gets its `on_shutdown` callback. Each connection closes when its responses have
+ * been sent, or after grace_ns. Completes `call` (base/call.h) when no connection and no request is left. */
 void net_stop(struct net *net, int64_t grace_ns, struct msg *call);
 int net_connections(const struct net *net);
 struct net_counts *net_counts(struct net *net); /* returns the loop's request metrics (net_counts.h) */
-void net_on_new_image(struct net *net);         /* call it when the loop has a new image or new settings */
+/* Drops the event loop's cached response, which is out of date. Call it when the loop has a new metadata
+ * image or new settings. */
+void net_on_new_image(struct net *net);
 
-/* Call the following functions on the acceptor's loop. */
+/* Call the following functions on the event loop that accepts connections. */
 /* Opens one more listener. The controller listener accepts connections at once. Other listeners accept
  * connections only after listeners_set_net_loops(). */
 enum err listeners_add(struct net_shared *s, struct net_loop *acceptor, struct listener_open *v);
@@ -121,7 +126,7 @@ void net_limits_set(struct net_shared *s, const struct net_limits *limits);
 int64_t net_budget_used(const struct net_shared *s);
 struct net_memory {
     int64_t request_max; /* the limit for a single request */
-    /* The next two fields are values of loop_now(), or 0 if the event has never happened. */
+    /* waited_at and exceeded_at are values of loop_now(), or 0 if the event has never happened. */
     int64_t waited_at;   /* when a request last had to wait for memory */
     int64_t exceeded_at; /* when a request was last refused as too large */
 };

@@ -21,8 +21,8 @@ struct api_counts {
     struct histogram total, phases[REQUEST_PHASES];
 };
 
-/* Counts the responses of the API `key` whose first error code is `code`. If more than ERROR_ROWS_MAX such
- * pairs occur, the last row also counts the further pairs. */
+/* Counts the responses of the API `key` whose first error code is `code`. If more than ERROR_ROWS_MAX pairs
+ * of an API and a code occur, the last of these structs also counts the further pairs. */
 struct error_counts {
     int16_t key;
     int16_t code;
@@ -40,7 +40,8 @@ enum { API_KEYS_MAX = 160, API_ROWS_MAX = API_KEYS_MAX + FETCH_OF_METADATA, ERRO
 struct net_counts {
     struct heap *heap;
     VECTOR(struct api_counts) apis; /* in order of appearance */
-    uint8_t api_at[API_ROWS_MAX];   /* by API key: the index of the API's row in `apis`, plus one */
+    /* By API key: the index of the API's entry in `apis`, plus one; 0 if the API has no entry. */
+    uint8_t api_at[API_ROWS_MAX];
     VECTOR(struct error_counts) errors;
     struct map topics;  /* id → struct topic_reads */
     uint32_t looked_at; /* cursor in `topics`, for finding deleted topics */

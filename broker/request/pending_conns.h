@@ -23,20 +23,27 @@ struct pending_conns {
 
 struct pending_conn {
     struct conn *conn;
-    struct pending_group *group; /* NULL if the connection isn't pending */
-    struct list link;            /* in the group's list, the oldest connection first */
-    int slots;                   /* how many slots the connection takes; this never changes */
-    size_t bytes;                /* the memory that the connection uses beyond its slots */
+    /* The group of connections from the same IP address; NULL if the connection isn't pending (waiting to log
+     * in or be identified). */
+    struct pending_group *group;
+    struct list link; /* in the group's list, the oldest connection first */
+    /* How many of the limited slots for unauthenticated connections this connection takes; this never
+     * changes. */
+    int slots;
+    size_t bytes; /* the memory that the connection uses beyond what its slots stand for */
 };
 
 void pending_conns_init(struct pending_conns *all, struct io *io, int slots_max, size_t bytes_max);
 void pending_conns_drop(struct pending_conns *all);
 
-/* Registers the connection `c` as pending, in its member `g`. If a limit is then exceeded, this function
+/* Registers the connection `c` as pending (not yet logged in or identified). `g` is a field of `c`, and holds
+ * the registration. If the limit on pending connections or on their memory is then exceeded, this function
  * closes pending connections, perhaps even `c`, which is then no longer pending. pending_conn_set_bytes() may
  * do the same. */
 void pending_conn_add(struct pending_conns *all, struct pending_conn *g, struct conn *c, int slots);
-/* The next three functions do nothing if the connection of `g` isn't pending. */
+/* Sets how much memory a pending connection (one that isn't logged in or identified yet) uses, and closes
+ * pending connections if their memory limit is then exceeded. Like pending_conn_set_begun() and
+ * pending_conn_remove(), this function does nothing if the connection of `g` isn't pending. */
 void pending_conn_set_bytes(struct pending_conn *g, size_t bytes);
 /* Notes that the connection has begun to log in: it has finished a TLS handshake or a request. */
 void pending_conn_set_begun(struct pending_conn *g);

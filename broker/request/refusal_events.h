@@ -17,7 +17,7 @@
 struct sasl_rules;
 
 struct failed_login {
-    const struct net_loop *net; /* the loop, whose metadata image has the SCRAM users */
+    const struct net_loop *net; /* the event loop whose metadata image has the SCRAM users */
     struct client_log *log;
     const struct addr *peer;
     const char *listener, *mechanism, *why;

@@ -61,9 +61,10 @@ struct request {
     void *out;      /* the response, filled with defaults */
     /* The response's ThrottleTimeMs. After the response, the connection isn't read for that long (KIP-219). */
     int32_t throttle_ms;
-    /* The throttle time that `payer` has earned by exceeding its produce quota. The response's ThrottleTimeMs
-     * is the larger of this and throttle_ms. Unlike throttle_ms, this time doesn't pause the connection: the
-     * service that works for the payer does the waiting (metadata/payer.h). */
+    /* The throttle time for `payer`, the user on whose behalf a service has sent the request, if that user
+     * has exceeded its produce quota. The response's ThrottleTimeMs is the larger of this time and
+     * throttle_ms. Unlike throttle_ms, this time doesn't pause the connection: the service does the waiting
+     * (metadata/payer.h). */
     int32_t payer_wait_ms;
     void (*on_close)(struct request *r); /* called if the connection closes while the handler waits */
     /* Called if the node stops while the handler waits. The handler must then stop waiting, and respond from
@@ -77,10 +78,11 @@ struct request {
     struct list link; /* in the connection's list of requests */
     struct out sent;  /* the response that is being sent */
     bool ended;
-    /* Of a forwarded request: the time that is left according to the forwarding broker; 0 if unknown. */
+    /* For a request that another broker has forwarded: the time until the request times out, according to
+     * that broker; 0 if unknown. */
     int32_t time_left_ms;
-    /* The metadata offset from which a node's metadata shows the change that this request has made; 0 if
-     * there is nothing to wait for. */
+    /* The offset in the metadata log that a node must have applied to show the change that this request has
+     * made; 0 if there is nothing to wait for. */
     int64_t visible_from;
     bool not_controller; /* the response is NOT_CONTROLLER */
     bool abandoned; /* this node is stopping: close the connection, so that the client tries another broker */
@@ -138,10 +140,11 @@ struct slice refusal_message(enum err err, const char *why);
  * in TIME_LOCAL. The code that spreads a request over several loops, or calls the controller, changes the
  * phase by itself. */
 void request_enter_phase(struct request *r, enum request_phase phase);
-/* request_release_frame() frees the request's received bytes early, and with them `in` and `client_id`. It is
- * for a handler that may wait for minutes, and this struct is the message that it posts to the request's
- * loop. Any loop may call the function, but must do so before posting the message that ends the request. If
- * at_once is false, the release may be delayed until the request's loop has other work. */
+/* request_release_frame() frees the request's received bytes early, and with them `in` and `client_id`. The
+ * function is for a handler that may wait for minutes. This struct is the message that the function posts to
+ * the request's event loop. Any loop may call the function, but must do so before posting the message that
+ * ends the request. If at_once is false, the release may be delayed until the request's loop has other
+ * work. */
 struct frame_release {
     struct msg msg;
     struct request *request;
@@ -184,9 +187,12 @@ static inline struct slice request_payer(const struct request *r)
  * the broker to itself gets the common account. The account is valid until the request ends, also on other
  * loops. */
 struct account *request_account(const struct request *r);
-/* Returns a hash of user_or_address() for the request's payer and the client's address. */
+/* Returns a hash that identifies the request's user for fair queueing. It is the hash of the name of the user
+ * who is charged for the request, or of the client's IP address if the client has no login
+ * (user_or_address()). */
 uint64_t request_user_hash(const struct request *r);
-void request_end_without_response(struct request *r); /* for a Produce request with acks=0 */
+/* Ends the request and sends nothing, as for a Produce request with acks=0. */
+void request_end_without_response(struct request *r);
 void request_abort(struct request *r); /* closes the connection, as Kafka does after an error with acks=0 */
 
 /* request_run_embedded() runs the request `frame`, which a broker has forwarded inside the Envelope request
@@ -207,11 +213,13 @@ typedef void (*request_embedded_done)(struct request *outer, const struct reques
                                       struct slice response);
 enum err request_run_embedded(struct request *outer, struct slice frame, const struct request_origin *origin,
                               request_embedded_done done);
-bool request_is_embedded(const struct request *r); /* true if another broker forwarded it for a client */
+/* True if another broker has forwarded the request for a client, in an Envelope. */
+bool request_is_embedded(const struct request *r);
 
-/* Runs a request that this node sends to itself. `call` is in a struct local_request
- * (net/client/local_request.h), whose `server` is this loop's struct net_loop. The request has no connection,
- * and its listener has no name. Its memory counts in the budget for requests between nodes (budget.h). */
+/* Runs a request that this node sends to itself. `call` is a field of a struct local_request
+ * (net/client/local_request.h), whose `server` is the struct net_loop of the current event loop. The request
+ * has no connection, and its listener has no name. The request's memory counts in the budget for requests
+ * between nodes (budget.h). */
 void request_run_local(struct msg *call);
 
 /* The name and version of the client's library, from the first ApiVersions request of the connection. Long
@@ -229,13 +237,15 @@ struct conn_binding {
     void (*cut)(struct conn_binding *binding);
     struct conn *conn; /* set by request_bind_connection() */
 };
-/* Ties the request's connection to `binding`. r->conn must exist, and must have no binding yet. */
+/* Ties the request's connection to `binding`, so that binding->cut runs when the connection has closed.
+ * r->conn must exist, and must have no binding yet. */
 void request_bind_connection(struct request *r, struct conn_binding *binding);
-/* Closes the bound connection. The binding's `cut` runs later, not inside this call. */
+/* Closes the connection that is tied to `binding`. The binding's callback `cut`, which reports the close,
+ * runs later, not inside this call. */
 void conn_binding_close(struct conn_binding *binding);
 bool request_is_bound(const struct request *r);
-/* Returns the binding of the request's connection, if the binding's `cut` callback is `kind`. Otherwise
- * returns NULL. */
+/* Returns the object that request_bind_connection() has tied to the request's connection, if that object's
+ * `cut` callback is the function `kind`. Otherwise returns NULL. */
 struct conn_binding *request_binding(const struct request *r, void (*kind)(struct conn_binding *binding));
 
 /* Arranges that `part`, a range of a file, is sent as the value of a `records` field of the response. Store

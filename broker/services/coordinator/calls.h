@@ -21,10 +21,12 @@
 struct coordinator_calls {
     struct request *from;
     const struct coordinator_kind *kind;
-    /* The handler may change `common`, `release_frame` and `run` before it adds a call. `common` is the
-     * template for each call's step_request, and has the client's API, version and client id. */
+    /* `common` is the template for the step_request of each call to a coordinator, and has the client's API,
+     * version and client id. The request's handler may change `common`, `release_frame` and `run` before it
+     * adds a call. */
     struct step_request common;
-    /* Set it if the coordinator copies what it needs; a call that waits then frees the request's bytes. */
+    /* If true, the request's received bytes are freed early when a call has to wait. Set this only if the
+     * coordinator copies all that it needs from the request. */
     bool release_frame;
     /* The function that runs first when a call arrives on the coordinator's loop. The default is
      * coordinator_call_decide(). */
@@ -38,7 +40,8 @@ struct coordinator_calls {
 struct coordinator_call {
     struct coordinator_calls *calls;
     struct scatter_item item; /* addresses the coordinator's partition of its internal topic */
-    struct shard *shard;      /* set on the serving loop */
+    /* The request's work on the coordinator's event loop (scatter.h); set on that loop. */
+    struct shard *shard;
     struct step_request request;
     struct coordinator_wait wait;
     struct shard_turn next_step; /* schedules the call's next step, in a long listing or after a wait */
@@ -62,10 +65,12 @@ void coordinator_calls_add_all(struct coordinator_calls *calls, const void *in);
 /* Refuses one key without calling its coordinator: puts `err` into `out`, in the place where the coordinator
  * would put it. */
 void coordinator_calls_refuse(const struct coordinator_calls *calls, const void *in, void *out, enum err err);
-/* Sends the calls that were added. May be called again once done() has run. */
+/* Sends the calls that were added to the event loops of their coordinators. done() runs when all calls have
+ * returned. This function may be called again once done() has run. */
 void coordinator_calls_send(struct coordinator_calls *calls);
-/* Adds and sends the calls of a request that names `n` keys, without blocking the loop. add() runs for each
- * index through request_for_each(), and gets `calls` as its state. */
+/* Adds and sends the calls to coordinators for a request that names `n` keys, such as group ids, without
+ * blocking the event loop. add() runs for each index through request_for_each(), and gets `calls` as its
+ * state. */
 void coordinator_calls_send_each(struct coordinator_calls *calls, int32_t n, element_fn add);
 
 /* Iterates over the calls that were sent. */
@@ -77,15 +82,15 @@ struct coordinator_call *coordinator_calls_next(const struct coordinator_calls *
 
 /* ---- On the call's serving loop ---- */
 
-/* Passes the call to the coordinator of its partition, which decides the call and returns it to the request's
- * loop. */
+/* Passes the call (one group's or transactional id's part of a request) to the coordinator of its partition.
+ * The coordinator decides the call, and returns it to the request's event loop. */
 void coordinator_call_decide(struct coordinator_call *call);
 /* Checks the ACLs for the call's client, like may() in request.h, but on the coordinator's loop. may() can't
  * be used there, because may() reads the metadata image of the request's loop. */
 bool coordinator_call_may(const struct coordinator_call *call, enum acl_operation op, enum acl_resource type,
                           struct slice name);
-/* Returns the call to the request's loop, which may free the call at once. If `err` is an error, it replaces
- * the response. */
+/* Ends a call to a coordinator, and hands the call back to the request's event loop, which may free the call
+ * at once. If `err` is an error, that error replaces the call's response. */
 void coordinator_call_return(struct coordinator_call *call, enum err err);
 /* Counts the work that the coordinator's loop has done for this call against the client's request time quota.
  * `before_ns` is the value of loop_spent() before that work. Call it on the coordinator's loop. */

@@ -41,7 +41,7 @@ struct coordinator_kind {
     enum config_id commit_timeout;
     /* Returns the compression of the coordinator's batches; NULL for no compression. */
     enum codec (*codec)(const struct config *c);
-    enum state_kind memory; /* the memory limit that is blamed when a request is refused for lack of memory */
+    enum state_kind memory; /* which memory limit is reported when a request is refused for lack of memory */
 
     /* Returns whether this partition of the topic gets a coordinator. If this pointer is NULL, every
      * partition gets one. */
@@ -49,47 +49,53 @@ struct coordinator_kind {
 
     /* The following functions are the "core": the state and logic of one partition's coordinator, without
      * I/O. A core that only responds to requests needs no loaded(), due() and tick(). */
-    /* Returns an empty core; the seed is for its hash maps. */
+    /* Creates the empty state (the "core") of one partition's coordinator. The seed is for the core's hash
+     * maps. */
     void *(*open)(struct coordinator *c, uint64_t seed);
-    /* Applies the next record of the log to the core's state. For a tombstone, value.p is NULL. `owner` is
-     * the user whom the record names as the owner of its item (step/owner.h). If this returns an error, the
-     * record is skipped. */
+    /* Applies the next record of the log to the coordinator's state. For a tombstone, value.p is NULL.
+     * `owner` is the user whom the record names as the owner of its group, transactional id or other item
+     * (step/owner.h). If this returns an error, the record is skipped. */
     enum err (*replay)(void *core, struct slice key, struct slice value, struct slice owner);
     /* Called when the whole log is replayed. Requests may follow. */
     void (*loaded)(void *core, struct step_time now, struct step_effects *fx);
     void (*request)(void *core, struct step_request *r, struct step_time now, struct step_effects *fx);
     int64_t (*due)(const void *core); /* returns when tick() next has work, or INT64_MAX for never */
     void (*tick)(void *core, struct step_time now, struct step_effects *fx);
-    /* Called after each step that has produced records, with the result of their append. With E_OK the
-     * records are in the log, and the core must now apply them to its state. */
+    /* Tells the coordinator the result of appending the records that its last request or tick has produced.
+     * With E_OK the records are in the log, and the coordinator must now apply them to its state. Not called
+     * if there were no records. */
     void (*appended)(void *core, struct step_effects *fx, enum err err, struct step_time now);
     /* Puts an error into the request's response. May run on any loop. */
     void (*refuse)(struct step_request *r, enum err err);
-    /* Refuses waiting requests, and frees the core. */
+    /* Refuses the waiting requests with `err`, and frees the coordinator's state, `core`. */
     void (*close)(void *core, enum err err, struct step_effects *fx);
 
-    /* All remaining members are optional. The next two are for topics that transactions write to.
-     * replay_pending() applies a record that takes effect only when its transaction commits.
-     * transaction_ended() applies the transaction's commit or abort marker. */
+    /* All remaining members are optional. replay_pending() and transaction_ended() are for topics that
+     * transactions write to. replay_pending() applies a record that takes effect only when its transaction
+     * commits. transaction_ended() applies the transaction's commit or abort marker. */
     enum err (*replay_pending)(void *core, int64_t producer_id, struct slice key, struct slice value,
                                struct slice owner);
     void (*transaction_ended)(void *core, int64_t producer_id, bool commit);
 
-    /* The following hooks are for work that needs I/O, which the core can't do. shared_new() creates the
-     * state for that work. All coordinators of this kind on one serving loop share that state. */
+    /* The following hooks are for work that needs I/O, which a coordinator's decision logic (its "core")
+     * can't do. shared_new() creates the state for that work. All coordinators of this kind on one serving
+     * loop share that state. */
     void *(*shared_new)(struct serving_loop *owner);
     /* Called when the loop has a new metadata image. */
     void (*adopted)(void *shared, const struct published *old, const struct published *now);
-    /* Runs before a request is decided. Returns true if the hook has taken over the call; the hook must then
-     * run or refuse the call later (calls.h). */
+    /* Runs before the coordinator decides a request, and may postpone the request. Returns true if the hook
+     * has taken over `call`, which carries the request. The hook must then run or refuse the call later
+     * (calls.h). */
     bool (*defer)(struct coordinator *c, struct coordinator_call *call);
     /* Runs after a request is decided, while its records are in c->fx. */
     void (*decided)(struct coordinator *c, const struct coordinator_call *call);
-    /* Starts one of the tasks that a step has put into step_effects.tasks. `task` is valid only during this
-     * call. */
+    /* Starts a task: work with I/O, such as sending transaction markers, that the coordinator has requested
+     * in step_effects.tasks. `task` is valid only during this call. */
     void (*start_task)(struct coordinator *c, const void *task);
-    void (*cancel_tasks)(struct coordinator *c); /* called before close() */
-    /* Called after all cores are closed. Must return the message `call` when the shared work has stopped. */
+    /* Cancels the work that start_task() has started; called before close(). */
+    void (*cancel_tasks)(struct coordinator *c);
+    /* Stops the work that the coordinators of this kind share, after all of them are closed. Must complete
+     * `call` (base/call.h) when that work has stopped. */
     void (*stop)(void *shared, struct msg *call);
     void (*shared_drop)(void *shared);
 };
@@ -97,8 +103,9 @@ struct coordinator_kind {
 extern const struct coordinator_kind group_coordinator, transaction_coordinator, share_coordinator,
     registry_coordinator;
 
-/* These two functions find a kind of coordinator by its key type in FindCoordinator, or by its internal
- * topic. They return NULL unless FindCoordinator knows that kind. */
+/* coordinator_kind_by_key_type() finds a kind of coordinator by its key type in FindCoordinator, and
+ * coordinator_kind_by_topic() by its internal topic. Both return NULL unless FindCoordinator knows that
+ * kind. */
 const struct coordinator_kind *coordinator_kind_by_key_type(int8_t key_type);
 const struct coordinator_kind *coordinator_kind_by_topic(struct slice topic);
 /* Returns the partition of the kind's internal topic whose leader is the coordinator of `key`, such as a
@@ -112,8 +119,9 @@ struct coordinators *coordinators_new(struct serving_loop *owner);
 /* Starts and stops coordinators for a new metadata image. Call it after partitions_on_new_image(). */
 void coordinators_on_new_image(struct coordinators *all, const struct published *old,
                                const struct published *now);
-/* Stops all coordinators of the loop, and drops their state. Waiting requests, and all later requests, get
- * NOT_COORDINATOR. The loops of those requests must keep running until the message `call` is returned. */
+/* Stops all coordinators of the event loop, drops their state, and then completes `call` (base/call.h).
+ * Waiting requests, and all later requests, get NOT_COORDINATOR. The event loops of those requests must keep
+ * running until `call` is completed. */
 void coordinators_stop(struct coordinators *all, struct msg *call);
 void coordinators_drop(struct coordinators *all); /* call it after the serving loop has stopped */
 void *coordinators_shared(struct serving_loop *owner, const struct coordinator_kind *kind);
@@ -125,13 +133,16 @@ enum coordinator_phase { COORDINATOR_LOADING, COORDINATOR_ACTIVE, COORDINATOR_DA
 struct coordinator {
     const struct coordinator_kind *kind;
     struct serving_loop *owner;
-    void *shared;            /* from kind->shared_new() */
-    void *core;              /* from kind->open(); NULL if DAMAGED or FAILED */
-    struct step_effects *fx; /* collects the results of the current step; empty between steps */
+    /* The state that this loop's coordinators of one kind share; from kind->shared_new(). */
+    void *shared;
+    /* The coordinator's state, from kind->open(); NULL if the phase is DAMAGED or FAILED. */
+    void *core;
+    /* Collects the records and responses of the current request or tick; empty in between. */
+    struct step_effects *fx;
     struct uuid topic_id;
     int32_t partition;
     int32_t leader_epoch;
-    int64_t end;     /* the offset after the last record that the core has applied */
+    int64_t end;     /* the offset after the last record that the coordinator has applied to its state */
     bool is_resumed; /* the current load was started by coordinator_resume_loading() */
     /* private */
     struct coordinator_set *set;
@@ -143,8 +154,9 @@ struct coordinator {
     int64_t not_before_ns; /* after an error, loading waits until then */
     /* A repair may still change the log, so the log is checked for corrections every second. */
     bool may_be_corrected;
-    uint32_t corrections; /* partition_corrections() at the last check */
-    bool preparing;       /* the thread pool is opening the partition's log */
+    /* How often a repair had corrected the log at the last check (partition_corrections()). */
+    uint32_t corrections;
+    bool preparing; /* the thread pool is opening the partition's log */
 };
 
 /* Finds the active coordinator of a partition. Returns E_NOT_COORDINATOR if this node doesn't lead the
@@ -169,12 +181,13 @@ struct coordinator *coordinators_next(struct serving_loop *owner, const struct c
 struct step_time coordinator_now(const struct coordinator *c);
 void coordinator_finish_step(struct coordinator *c, struct step_time now);
 
-/* Call it when a client is about to produce directly to the coordinator's partition. The coordinator goes
- * back to loading, so that it applies the client's records before its next request. */
+/* Puts the coordinator back into loading, so that it reads and applies new records of its partition before it
+ * decides its next request. Call it when a client is about to produce directly to the coordinator's
+ * partition. */
 void coordinator_resume_loading(struct coordinator *c);
 
-/* Returns true if a record appended now would commit without any follower; see
- * replication_commits_alone(). */
+/* Returns true if a record appended to the coordinator's partition now would be committed without waiting for
+ * any follower; see replication_commits_alone(). */
 bool coordinator_commits_alone(struct coordinator *c);
 
 /* coordinator_wait() calls `done`, perhaps at once, when all records that the coordinator has applied are on
@@ -186,9 +199,10 @@ struct coordinator_wait {
 };
 void coordinator_wait(struct coordinator *c, struct coordinator_wait *w);
 
-/* Appends and applies the marker that ends a transaction in the coordinator's partition, and then waits as
- * coordinator_wait() does. `transaction_version` means the same as in struct log_append. w->done() may also
- * get the errors of an append, or E_TRANSACTION_COORDINATOR_FENCED if the partition has a marker from a newer
- * transaction coordinator. */
+/* Appends and applies the marker that ends a transaction in the coordinator's partition. Then calls w->done()
+ * when all in-sync replicas have the marker, as coordinator_wait() does. `transaction_version` is from the
+ * WriteTxnMarkers request, or 0 if that request has no such field. w->done() may also get the errors of an
+ * append, or E_TRANSACTION_COORDINATOR_FENCED if the partition has a marker from a newer transaction
+ * coordinator. */
 void coordinator_end_transaction(struct coordinator *c, const struct marker *m, int8_t transaction_version,
                                  struct coordinator_wait *w);

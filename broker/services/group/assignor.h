@@ -31,7 +31,7 @@ struct assignor_member {
     const int32_t *topics;
     int32_t topics_n;
     struct assignment before;
-    struct assignment after; /* the result */
+    struct assignment after; /* the member's new assignment, which the assignor sets */
 };
 
 struct assignor_task {

@@ -59,7 +59,8 @@ struct group_config {
     /* Settings of the consumer protocol (KIP-848). */
     int32_t consumer_max_size;          /* group.consumer.max.size */
     struct slice consumer_assignors[2]; /* group.consumer.assignors: range, uniform; in the order given */
-    /* Which conversions group.consumer.migration.policy allows; "bidirectional" sets both. */
+    /* Whether group.consumer.migration.policy allows converting a classic group into a consumer group
+     * (`upgrade`), and back (`downgrade`). The policy "bidirectional" sets both. */
     bool upgrade, downgrade;
     int64_t regex_refresh_ms; /* group.consumer.regex.refresh.interval.ms */
     /* Finds the topics whose whole name matches a regular expression, and that the client of the request `by`
@@ -128,10 +129,11 @@ void groups_adopt_image(struct groups *gs, const struct image *image);
  * longer leads the partition, or stops. */
 void groups_close(void *core, enum err err, struct step_effects *fx);
 
-/* To load the partition, call this for each record in order, and then call groups_loaded(), which restarts
- * the members' session timeouts. Until then, the caller must refuse every request. A null value is a
- * tombstone. Records of kinds that weir doesn't know are skipped. An error means that the record can't be
- * read: nothing of the record was applied, and loading may go on. */
+/* Applies one record of __consumer_offsets to the groups. To load the partition, call this for each record in
+ * order, and then call groups_loaded(), which restarts the members' session timeouts. Until then, the caller
+ * must refuse every request. A null value is a tombstone. Records of kinds that weir doesn't know are
+ * skipped. An error means that the record can't be read: nothing of the record was applied, and loading may
+ * go on. */
 enum err groups_replay(void *core, struct slice key, struct slice value, struct slice owner);
 /* Like groups_replay(), for a record that belongs to a transaction. The record takes effect when the
  * transaction is committed. */
@@ -142,9 +144,9 @@ void groups_loaded(void *core, struct step_time now, struct step_effects *fx);
  * called both for a marker that was just appended and for one that is replayed. */
 void groups_transaction_ended(void *core, int64_t producer_id, bool commit);
 
-/* Decides a request. Afterwards the request is either in one of the lists of `fx`, or waits inside the
- * coordinator. For a JoinGroup or SyncGroup, `in` and `client_id` aren't used after this call, and `out`
- * doesn't point into them, so the caller may free them. */
+/* Decides a request to the group coordinator. Afterwards the request is either in one of the lists of `fx`,
+ * such as the responses to send, or waits inside the coordinator. For a JoinGroup or SyncGroup, `in` and
+ * `client_id` aren't used after this call, and `out` doesn't point into them, so the caller may free them. */
 void groups_request(void *core, struct step_request *r, struct step_time now, struct step_effects *fx);
 /* Returns the regular expression that groups_request() would now have to match against the topics for `r`, or
  * an empty text if there is none. The caller can then do that slow search beforehand, in steps. The text is
@@ -159,10 +161,10 @@ int64_t groups_due(const void *core); /* Returns when groups_tick() next has wor
  * being loaded, because their log may have offsets from before the deletion. */
 void groups_topic_deleted(struct groups *gs, struct slice topic, struct uuid topic_id);
 
-/* Tells the coordinator the result of appending the last step's records. With E_OK, the records are applied,
- * and the step's responses are final. If the append failed, the requests that depend on the records are
- * refused with `err`, in fx->responses, and nothing else changes. The loop must do nothing else between the
- * step and this call. */
+/* Tells the coordinator the result of appending the records of its last step (the handling of one request or
+ * tick). With E_OK, the records are applied, and the step's responses are final. If the append failed, the
+ * requests that depend on the records are refused with `err`, in fx->responses, and nothing else changes. The
+ * event loop must do nothing else between the step and this call. */
 void groups_appended(void *core, struct step_effects *fx, enum err err, struct step_time now);
 
 /* ---- Reading all committed offsets in steps, for the metrics ---- */

@@ -34,19 +34,25 @@ struct step {
     const struct step_request *request; /* the request that the step decides; NULL if there is none */
     /* The request's user, if the request may enlarge a group; otherwise NULL. */
     struct account *user;
-    /* In a streams heartbeat, the group's topology. The step's records need the topology to name tasks. */
+    /* While a StreamsGroupHeartbeat is decided, the topology of the streams group. The resulting records need
+     * the topology to name tasks. */
     const struct topology *topology;
-    bool too_many_topics; /* the step's records would take a group beyond limits_allow_topics() */
+    /* The records of this request or tick would make a group subscribe to more topics than
+     * limits_allow_topics() allows. */
+    bool too_many_topics;
 };
 
-/* What a step of the coordinator leaves for groups_appended() to finish, because it depends on whether the
- * step's records could be appended. */
+/* The work that can be finished only once it is known whether the records of a request or tick could be
+ * appended. The coordinator notes that work here when it decides, and groups_appended() finishes the work. */
 struct unfinished {
     struct group *assigned; /* the classic group whose assignments are among the step's records */
-    /* The group and the member whose session starts when the records are applied. */
+    /* The ids of the group and of the member whose session timeout starts when the new records are
+     * applied. */
     struct slice session_group;
     struct slice session_member;
-    bool upgraded; /* session_group was a classic group; its members still use the classic protocol */
+    /* The new records convert session_group from a classic group into a consumer group; its members still use
+     * the classic protocol. */
+    bool upgraded;
     const struct streams_beat *streams_beat; /* the heartbeat of a streams group that the step decided */
     /* A temporary struct groups with the classic group that will replace a consumer group. */
     struct groups *downgraded;
@@ -76,7 +82,8 @@ struct groups {
     struct list deleted_topics;
     int64_t deletion_due; /* when the next batch of a deleted topic's offsets may be deleted */
     bool loaded;
-    struct unfinished unfinished; /* what the last step has left for groups_appended() */
+    /* Work of the last request or tick that groups_appended() finishes once the records are appended. */
+    struct unfinished unfinished;
 };
 
 /* ---- groups.c ---- */
@@ -120,7 +127,8 @@ struct classic_group {
     int64_t sync_due;
 
     size_t stored_bytes; /* the size of the group's heap when its last record was written */
-    /* Memory that is held only to keep the group at stored_bytes; see classic_keep_reserve(). */
+    /* Unused memory that keeps the group's size from falling below stored_bytes, which a new coordinator
+     * needs to load the group; see classic_keep_reserve(). */
     struct slice reserve;
 };
 
@@ -131,8 +139,9 @@ struct group {
      * offsets, and `heap` for everything else. */
     struct heap *offsets_heap;
     struct heap *heap;
-    struct map topics;   /* the committed offsets: topic name → struct topic_offsets */
-    struct deadline due; /* when the group next gets a tick; no deadline in the group is earlier */
+    struct map topics; /* the committed offsets: topic name → struct topic_offsets */
+    /* When the coordinator next checks the group's timeouts; no deadline in the group is earlier. */
+    struct deadline due;
     struct rebalance_history rebalances;
     const struct group_type *type;
     union { /* only the files of the group's type use this state */
@@ -155,25 +164,27 @@ void group_clear(struct groups *gs, struct group *g);
 /* Applies a group's tombstone: drops its members, and the group itself if it has no committed offsets. */
 void group_end(struct groups *gs, struct group *g);
 
-/* Returns NULL if the metadata has no such topic. */
+/* Looks a topic up in the coordinator's metadata image. Returns NULL if the image has no such topic. */
 const struct image_topic *group_topic_by_name(const struct groups *gs, struct slice name);
 const struct image_topic *group_topic_by_id(const struct groups *gs, struct uuid id);
 struct group *group_find(const struct groups *gs, struct slice id);
 struct group *group_new(struct groups *gs, struct slice id, int64_t wall_ms);
 /* Makes the user `name` the group's owner. With a null name, the group keeps its owner. */
 void group_set_owner(struct groups *gs, struct group *g, struct slice name);
-/* Returns the name of the user who will own the group `id` after this step. The step's records for that group
- * carry this name. */
+/* Returns the name of the user who will own the group `id` once the current request or tick has taken effect.
+ * The owner is the user in whose account the group's memory counts. The new records for that group carry this
+ * name. */
 struct slice group_next_owner(const struct step *s, struct slice id);
 void group_drop(struct groups *gs, struct group *g);
-/* Makes sure that the group gets a tick at the time `ms` or earlier. Nothing changes if an earlier tick is
- * scheduled. So if a deadline is postponed, as with each heartbeat, the group gets one early tick that does
- * nothing. */
+/* Makes sure that the group gets a tick, which checks the group's timeouts, at the time `ms` or earlier.
+ * Nothing changes if an earlier tick is scheduled. So if a deadline is postponed, as with each heartbeat, the
+ * group gets one early tick that does nothing. */
 void group_wake_no_later_than(struct groups *gs, struct group *g, int64_t ms);
 
 struct step group_step_begin(struct groups *gs, struct step_time now, struct step_effects *fx);
-/* These two functions queue the response to `r`. With group_respond(), the response is sent at once. With
- * group_respond_committed(), it is sent when the high watermark has passed all records so far. */
+/* Both functions queue the response to `r`. With group_respond(), the response is sent at once. With
+ * group_respond_committed(), the response is sent when the high watermark has passed all records that the
+ * coordinator has written so far. */
 void group_respond(struct step *s, struct step_request *r);
 void group_respond_committed(struct step *s, struct step_request *r);
 
@@ -197,7 +208,8 @@ struct member_protocols {
  * abandoned connection. A commit may be stale if its connection was opened before `connected_ns`. */
 struct commit_order {
     int64_t connected_ns; /* when the newest connection on which the member has committed was opened */
-    /* The member hasn't committed since it was loaded; connected_ns is then the time of loading. */
+    /* The member hasn't committed an offset since the coordinator loaded the member. connected_ns is then the
+     * time of loading. */
     bool unknown;
 };
 
@@ -242,7 +254,8 @@ bool member_protocols_same(const struct member_protocols *p, const member_protoc
  * (KIP-848), which isn't counted. */
 void votes_add(struct votes *votes, const struct member_protocols *p);
 void votes_remove(struct votes *votes, const struct member_protocols *p);
-/* Returns true if at least one of the protocols in `v` is supported by all counted members. */
+/* Returns true if at least one of the JoinGroup protocols in `v` is supported by all members that votes_add()
+ * has counted. */
 bool votes_agree(const struct votes *votes, const member_protocol *v, int32_t n);
 struct member *group_member_new(struct group *g, struct slice id, struct slice instance_id,
                                 struct slice client_id, struct slice client_host);
@@ -280,8 +293,9 @@ void classic_leave(struct step *s, struct group *g, struct step_request *r);
 void classic_tick(struct step *s, struct group *g);
 void classic_loaded(struct step *s, struct group *g);
 void classic_rebalance(struct step *s, struct group *g);
-/* Call it when the record with the group leader's assignments has been appended, or when that append has
- * failed with `err`. */
+/* Ends a classic group's rebalance, after the attempt to append the record with the group leader's
+ * assignments. If `err` is E_OK, the group becomes Stable, and the waiting SyncGroup requests get their
+ * assignments. Otherwise the assignments are dropped, and a new rebalance begins. */
 void classic_on_assignments_appended(struct step *s, struct group *g, enum err err);
 /* Returns the size of the largest group record that can be appended. */
 size_t classic_record_limit(const struct groups *gs);
@@ -294,13 +308,13 @@ void classic_renew_session(struct step *s, struct group *g, struct member *m);
 
 /* ---- classic_records.c ---- */
 
-/* Adds the classic group's metadata record to the step. Pass members == false for a group that has no
- * generation yet; the record then lists no members. */
+/* Adds the classic group's metadata record to the records that the coordinator is about to append. Pass
+ * members == false for a group that has no generation yet; the record then lists no members. */
 void classic_record_group(struct step *s, const struct group *g, bool members);
-/* Keeps a classic group's memory use from falling below the size that the group had at its last record.
- * Members shrink or leave without a record, but the next coordinator loads the members as that record has
- * them, and needs the memory. Call this after each change of the members. It does nothing for NULL or for a
- * group of another type. */
+/* Keeps a classic group's memory use from falling below the size that the group had when its last record was
+ * written. Members shrink or leave without a record. But after a failover, the new coordinator loads the
+ * members as that record has them, and needs the memory. Call this after each change of the members. The
+ * function does nothing for NULL or for a group of another type. */
 void classic_keep_reserve(struct group *g);
 /* Notes that the log now has the group's current state, and frees the memory that classic_keep_reserve()
  * held. */
@@ -344,21 +358,24 @@ struct modern_group {
     struct map topics;         /* name → struct subscribed_topic */
     /* The distinct subscriptions of the members: topic_names_key() → struct topic_list. */
     struct map lists;
-    size_t lists_weight;  /* the sum of topic_names_weight() over `lists` */
-    size_t subscriptions; /* the sum of the members' topics.n */
+    /* An estimate of the coordinator's work for all subscriptions: the sum of topic_names_weight() over
+     * `lists`. */
+    size_t lists_weight;
+    size_t subscriptions; /* the number of subscribed topics, summed over all members */
     /* The partitions that a member has, or is still revoking: topic id and partition → struct
      * held_partition. */
     struct map held;
     struct map patterns;    /* regular expression → struct pattern */
     struct map subscribers; /* regular expression → struct subscribers */
     struct votes votes;
-    uint32_t images; /* groups.images when topics_hash was last checked */
+    /* The number of the metadata image (groups.images) with which topics_hash was last checked. */
+    uint32_t images;
     struct hashed_topics {
         int64_t fingerprint, hash;
-    } last_hashed; /* a cache of the last result, for metadata_hash.c */
+    } last_hashed; /* the last result of metadata_hash(), with a fingerprint of its input, as a cache */
 };
 
-/* Returns NULL if g is NULL or isn't a consumer group. */
+/* Returns the state of the consumer group `g`. Returns NULL if `g` is NULL or isn't a consumer group. */
 static inline struct modern_group *consumer_group_of(const struct group *g)
 {
     return g && g->type == &consumer_type ? g->modern : NULL;
@@ -370,8 +387,9 @@ struct pattern {
     struct slice regex;
     struct names topics;
     int64_t resolved_ms; /* wall clock when the expression was last matched against the topics */
-    uint32_t topic_sets; /* groups.topic_sets when the expression was last matched against the topics */
-    int32_t users;       /* a temporary count that only patterns_record_unused() uses */
+    /* The count of topic creations and deletions (groups.topic_sets) when the expression was last matched. */
+    uint32_t topic_sets;
+    int32_t users; /* a temporary count that only patterns_record_unused() uses */
     uint8_t text[];
 };
 
@@ -379,7 +397,7 @@ struct pattern {
  * with its matching topics yet. */
 struct subscribers {
     struct slice regex;
-    struct list members; /* struct modern_member.by_regex */
+    struct list members; /* the members, linked by modern_member.by_regex */
     uint32_t n;
     uint8_t text[];
 };
@@ -423,8 +441,9 @@ struct modern_member {
     struct names own;      /* topics that the member subscribes to by name */
     /* The regular expression that the member subscribes by; null or empty if it has none. */
     struct slice regex;
-    struct names topics; /* `own` plus the matches of `regex` */
-    /* The shared list that owns `topics`; NULL while the member has no record yet. */
+    struct names topics; /* all subscribed topics: those in `own`, plus the matches of `regex` */
+    /* The list that owns the memory of `topics`, and that members with the same subscription share. NULL
+     * while the member has no record yet. */
     struct topic_list *list;
     struct list by_regex; /* in subscribers.members, if the member has a regular expression */
     /* The member's protocols, if it uses the classic protocol; otherwise NULL. */
@@ -437,7 +456,8 @@ struct modern_member {
     struct assignment assigned;
     struct assignment revoking; /* partitions whose revocation the member hasn't confirmed yet */
     struct assignment target;
-    bool has_target;  /* a record of `target` exists, perhaps an empty one */
+    /* The log has a record of the member's target assignment, perhaps an empty assignment. */
+    bool has_target;
     int64_t deadline; /* when the member's session expires */
     /* The member is removed if it hasn't revoked its partitions, joined or synced by this time. NEVER if the
      * coordinator waits for none of these. */
@@ -486,17 +506,19 @@ void consumer_refresh_topics(struct groups *gs, struct modern_group *mg, struct 
 
 /* ---- patterns.c ---- */
 
-/* Sets m->topics, and matches the member's regular expression against the cluster's topics, unless that was
- * done recently. If the matching topics have changed, returns them, and adds a record that also updates the
- * other members with that expression. Otherwise returns NULL. */
+/* Sets m->topics to the member's subscribed topics, including those that match the member's regular
+ * expression. The expression is matched against the cluster's topics, unless that was done recently. If the
+ * matching topics have changed, returns them, and adds a record that also updates the other members with that
+ * expression. Otherwise returns NULL. */
 const struct names *pattern_resolve(struct step *s, struct slice group, const struct modern_group *mg,
                                     const struct step_request *r, struct modern_member *m);
 /* Adds tombstones for the regular expressions that no member of the group uses any more. The `n` members in
  * `gone` count as having left. `m` counts as a member, unless it is NULL. */
 void patterns_record_unused(struct step *s, struct slice group, const struct modern_group *mg,
                             struct modern_member *const *gone, int32_t n, const struct modern_member *m);
-/* These two functions keep the group's index of members by regular expression. Call subscribers_add() after
- * m->regex is set. Call subscribers_remove() before m->regex changes or is freed. */
+/* subscribers_add() and subscribers_remove() maintain the group's index of members by regular expression.
+ * Call subscribers_add() after m->regex is set. Call subscribers_remove() before m->regex changes or is
+ * freed. */
 void subscribers_add(struct modern_group *mg, struct modern_member *m);
 void subscribers_remove(struct modern_group *mg, struct modern_member *m);
 void patterns_replay(struct groups *gs, struct modern_group *mg, struct slice regex,
@@ -563,10 +585,11 @@ void streams_describe(struct step *s, struct step_request *r);
 
 void consumer_heartbeat(struct step *s, struct step_request *r);
 void consumer_describe(struct step *s, struct step_request *r);
-/* Decides a member's heartbeat, or a JoinGroup that was converted into a heartbeat: r->in is a
- * ConsumerGroupHeartbeatRequest. `old` is the member so far, or NULL for a new member. *m begins as a copy of
- * `old`, and gets the new values, which the step's records have too. With force_record, the member's record
- * is written even if the request changes nothing. */
+/* Decides a consumer group member's heartbeat: updates the member from the request, and moves the member
+ * towards its target assignment. r->in is a ConsumerGroupHeartbeatRequest, which may have been converted from
+ * a JoinGroup. `old` is the member so far, or NULL for a new member. *m begins as a copy of `old`, and gets
+ * the new values, which are also written as records. With force_record, the member's record is written even
+ * if the request changes nothing. */
 void consumer_update_and_reconcile(struct step *s, struct slice group, struct modern_group *mg,
                                    struct modern_member *old, const struct step_request *r,
                                    struct modern_member *m, bool force_record);
@@ -591,8 +614,8 @@ bool migration_downgrade(struct step *s, struct group *g, struct modern_member *
 /* Finishes the conversion of a consumer group into a classic group, after the records have been appended, or
  * the append has failed with `err`. */
 void migration_finish_downgrade(struct step *s, enum err err);
-/* These four functions handle the requests of a member that uses the classic protocol in a consumer group
- * (KIP-848). */
+/* mixed_join(), mixed_sync(), mixed_heartbeat() and mixed_leave() handle JoinGroup, SyncGroup, Heartbeat and
+ * LeaveGroup from a member that uses the classic protocol in a consumer group (KIP-848). */
 void mixed_join(struct step *s, struct group *g, struct step_request *r);
 void mixed_sync(struct step *s, struct group *g, struct step_request *r);
 void mixed_heartbeat(struct step *s, struct group *g, struct step_request *r);
@@ -600,11 +623,14 @@ void mixed_leave(struct step *s, struct group *g, struct step_request *r);
 
 /* ---- offsets.c ---- */
 
-/* Returns the initial struct commit_order for a member whose earlier commits are unknown, because this
- * coordinator has loaded or converted the member. */
+/* Returns the initial struct commit_order, which detects stale offset commits, for a member whose earlier
+ * commits are unknown. That is a member that this coordinator has loaded from the log, or converted from
+ * another type of group. */
 struct commit_order commit_order_unknown(const struct step *s);
-/* The last check of a member's offset commit. Refuses the commit if it may be stale: it lowers an offset, and
- * the member has committed on a newer connection before. */
+/* Checks that a member's offset commit isn't a stale one that arrives late. Returns E_NOT_COORDINATOR, and
+ * sets r->overtaken, if the commit lowers an offset, and the member has committed on a newer connection
+ * before. Otherwise notes the commit's connection in `order`. Call it after all other checks of the
+ * commit. */
 enum err offsets_check_order(const struct group *g, struct step_request *r, struct commit_order *order);
 void offsets_commit(struct step *s, struct step_request *r);
 void offsets_fetch(struct step *s, struct step_request *r);
@@ -683,17 +709,18 @@ enum {
     RECORD_FACTOR = 8, /* a record takes about this many times its size in memory */
 };
 
-/* Returns true if the memory limit lets the group grow by `bytes`. The bytes count for the step's user, or
- * else for the group's owner. `g` is NULL for a new group. */
+/* Returns true if the memory limit lets the group grow by `bytes`. The bytes count for the user of the
+ * current request (s->user), or else for the group's owner. `g` is NULL for a new group. */
 bool group_may_grow(const struct step *s, const struct group *g, size_t bytes);
 /* Returns the "weight" of a list of topics, which estimates the coordinator's work for that list: 1 for each
  * name, plus 1 for each 128 bytes of names. */
 size_t topic_names_weight(const struct names *names);
-/* Returns true if the group's fields lists_weight and subscriptions stay within their limits when they grow
- * by `weight` and `subscriptions`. `mg` is NULL for a new group. */
+/* Returns true if the group may subscribe to more topics: the group's estimated work (mg->lists_weight) may
+ * grow by `weight`, and its members' total number of subscribed topics (mg->subscriptions) may grow by
+ * `subscriptions`. `mg` is NULL for a new group. */
 bool limits_allow_topics(const struct modern_group *mg, size_t weight, size_t subscriptions);
-/* Returns true if the group stays within limits_allow_topics() when one member subscribes to `topics`. `old`
- * is the member so far, or NULL for a new member. */
+/* Returns true if the group stays within its limits on subscribed topics (limits_allow_topics()) when one
+ * member subscribes to `topics`. `old` is the member so far, or NULL for a new member. */
 bool limits_allow_subscription(struct step *s, const struct modern_group *mg, const struct modern_member *old,
                                const struct names *topics);
 /* Checks the memory limits before a request is decided. Returns false if it has refused the request. */

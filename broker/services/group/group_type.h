@@ -36,15 +36,17 @@ struct group_type {
     const char *(*state)(const struct group *g);
     struct slice (*protocol_type)(const struct group *g); /* returns null if the group has no protocol type */
     bool (*is_empty)(const struct group *g);
-    /* A JoinGroup can't turn such a group into a classic group, even when the group is empty. */
+    /* If true, a JoinGroup can't turn a group of this type into a classic group, even when the group is
+     * empty. */
     bool keeps_id;
     /* Optional. It is called to delete an empty group that also has state outside this coordinator. Returns
      * true if the type has taken over the DeleteGroups request, and will respond to it. */
     bool (*defer_deletion)(struct step *s, const struct group *g, struct step_request *r);
 
-    /* These four functions handle the requests of the classic protocol, which may name a group of any type.
-     * The classic type also handles requests for unknown groups (g == NULL), and every JoinGroup for an empty
-     * group. All four are NULL if the type admits no members of the classic protocol. */
+    /* join(), sync(), heartbeat() and leave() handle the requests of the classic protocol, which may name a
+     * group of any type. The classic type also handles requests for unknown groups (g == NULL), and every
+     * JoinGroup for an empty group. All four are NULL if the type admits no members of the classic
+     * protocol. */
     void (*join)(struct step *s, struct group *g, struct step_request *r);
     void (*sync)(struct step *s, struct group *g, struct step_request *r);
     void (*heartbeat)(struct step *s, struct group *g, struct step_request *r);
@@ -59,21 +61,22 @@ struct group_type {
     void (*read_subscription)(const struct group *g, struct subscription *out);
 
     /* Timers. */
-    void (*loaded)(struct step *s, struct group *g); /* starts the members' sessions */
+    /* Starts the members' session timeouts, after the coordinator has loaded the group. */
+    void (*loaded)(struct step *s, struct group *g);
     /* Handles the group's expired deadlines. It runs at the time set by group_wake_no_later_than(), and must
      * schedule the next tick. */
     void (*tick)(struct step *s, struct group *g);
 
     /* Records */
     uint64_t records; /* RECORD_BIT() of each record type that belongs to this type of group */
-    /* Set if groups of this type change only when records are applied (membership.h). If it is NULL, as for
-     * classic groups, a request changes the group at once. After the append, only the request's tombstones
-     * are then replayed. */
+    /* The further functions of a consumer, share or streams group (membership.h). Such a group changes only
+     * when records are applied. NULL for classic groups, which a request changes at once. After the append,
+     * only the request's tombstones are then applied to a classic group. */
     const struct membership_type *membership;
     enum err (*replay)(struct groups *gs, const struct proto_record *row, struct slice key,
                        struct slice value);
-    /* Optional. It is called after every append, to finish the work that the type has left in
-     * groups.unfinished. */
+    /* Optional. Called after every append of the coordinator's records, with the append's result. Finishes
+     * the work that had to wait for that result, and that the type has noted in groups.unfinished. */
     void (*appended)(struct step *s, enum err err);
     /* Adds the records that delete an empty group, but not the group's offsets. */
     void (*record_end)(struct step *s, const struct group *g);

@@ -31,8 +31,8 @@ struct membership_type {
      * standard kinds of record. So `value` is NULL only for the tombstone of a further kind of record. */
     void (*apply)(struct groups *gs, struct modern_group *mg, int16_t record, struct slice name,
                   const void *value);
-    /* These three functions are optional. They create and free the state that this type adds to a group or a
-     * member. */
+    /* init_group(), free_group() and free_member() are optional. They create and free the state that this
+     * type adds to a group or a member. */
     void (*init_group)(struct groups *gs, struct modern_group *mg);
     void (*free_group)(struct groups *gs, struct modern_group *mg); /* called after the members are freed */
     void (*free_member)(struct modern_group *mg, struct modern_member *m);
@@ -113,8 +113,8 @@ void membership_note_leave(struct step *s, struct group *g, const struct modern_
 /* Handles a member's leaving. Usually the member is removed. With the epoch CONSUMER_LEFT_TEMPORARILY, a
  * static member keeps its partitions until its session expires. */
 void membership_leave(struct step *s, struct group *g, struct modern_member *m, int32_t epoch);
-/* Arranges that the member's session timeout starts when the step's records have been applied. A new member
- * doesn't exist before then. */
+/* Arranges that the member's session timeout starts when the records of the current request have been
+ * applied. A new member doesn't exist before then. */
 void membership_start_session(struct step *s, struct slice group, struct slice member);
 void membership_renew_session(struct step *s, struct group *g, struct modern_member *m);
 /* Starts the member's rebalance timeout. The member is removed unless it revokes its partitions, joins or
@@ -126,10 +126,13 @@ bool membership_may_assign(const struct step *s, const struct modern_group *mg, 
 struct slice membership_not_found(const struct step *s, struct arena *a, const struct group_type *type,
                                   struct slice group);
 
-/* Finishes a step after its records were appended, or failed to be. It is called after every append. */
+/* Starts the session timeout that membership_start_session() has asked for, unless `err` says that the
+ * records couldn't be appended. For a member that uses the classic protocol, also starts the timeout for its
+ * SyncGroup. Called after every append. */
 void membership_appended(struct step *s, enum err err);
 
-/* The next four functions can be used in a struct group_type. */
+/* membership_state(), membership_is_empty(), membership_loaded() and membership_tick() implement the
+ * like-named members of struct group_type, for consumer, share and streams groups. */
 const char *membership_state(const struct group *g); /* Empty, Assigning, Reconciling or Stable */
 bool membership_is_empty(const struct group *g);
 void membership_loaded(struct step *s, struct group *g);
@@ -181,7 +184,8 @@ void membership_set_target(struct modern_group *mg, struct modern_member *m, str
 void membership_set_current(struct modern_group *mg, struct modern_member *m, struct assignment assigned,
                             struct assignment revoking);
 
-/* The next three functions can be used in a struct group_type. */
+/* membership_record_end(), membership_replay() and membership_drop() implement the like-named members of
+ * struct group_type, for consumer, share and streams groups. */
 void membership_record_end(struct step *s, const struct group *g);
 enum err membership_replay(struct groups *gs, const struct proto_record *row, struct slice key,
                            struct slice value);

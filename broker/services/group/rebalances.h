@@ -33,7 +33,8 @@ enum rebalance_cause {
     REBALANCE_SUBSCRIPTION,
     REBALANCE_NOT_STORED,
     REBALANCE_REPLACED,
-    /* In the remaining causes a member has missed a timeout. They make a rebalance "troubled". */
+    /* In the remaining causes, a member has missed a timeout. Rebalances with these causes are called
+     * "troubled", and a few of them show that a group keeps rebalancing. */
     REBALANCE_POLLED_LATE,
     REBALANCE_CAME_BACK,
     REBALANCE_SILENT,
@@ -57,8 +58,8 @@ struct rebalance_history {
     int64_t joined_ms; /* when the last member joined; 0 if none has */
     uint32_t minutes;  /* bit i is set if a rebalance began i minutes before the minute of last_ms */
     uint8_t n_troubles;
-    /* The cause of the last rebalance due to a missed timeout, if that is recent; otherwise of the last
-     * rebalance. */
+    /* An enum rebalance_cause. If a missed timeout has caused a recent rebalance, this is the cause of the
+     * last such rebalance. Otherwise this is the cause of the last rebalance. */
     uint8_t cause;
     /* The times of the last rebalances due to a missed timeout, the newest first. */
     int64_t troubles_ms[TROUBLES_KEPT];
@@ -69,20 +70,23 @@ struct rebalance_history {
     } leavers[LEAVERS_KEPT];
 };
 
-/* Notes why the current step may begin a rebalance. The strings in `reason` are copied. The next three
- * functions also note a reason. */
+/* Notes the reason that is reported if the current request or timeout begins a rebalance. The strings in
+ * `reason` are copied. rebalance_note_if_first(), rebalance_note_join() and rebalance_note_leave() also note
+ * a reason. */
 void rebalance_note(struct step *s, struct rebalance_reason reason);
-/* Notes `cause` as the reason for a rebalance, and the sender of the step's request as the member who caused
- * it. Does nothing if the step has a reason already. */
+/* Notes `cause` as the reason for a rebalance, and the sender of the current request as the member who caused
+ * the rebalance. Does nothing if a reason has been noted for this request already. */
 void rebalance_note_if_first(struct step *s, enum rebalance_cause cause);
-/* Notes that the sender of the step's request joins the group. `g` is NULL for a new group. */
+/* Notes, as the reason for a rebalance, that the sender of the current request joins the group. `g` is NULL
+ * for a new group. */
 void rebalance_note_join(struct step *s, struct group *g);
 /* Notes that a member leaves the group, as the reason for a rebalance. member.timeout_ms must be the member's
  * max.poll.interval.ms. member.cause is ignored. */
 void rebalance_note_leave(struct step *s, struct group *g, struct rebalance_reason member);
 
 void rebalance_begins(struct step *s, struct group *g);
-/* Records an event with the reason that the step has noted. Call it when a member is removed during a
+/* Records an event for `weir events` that says that the group removes members, with the reason that
+ * rebalance_note() has noted. Does nothing if no reason was noted. Call it when a member is removed during a
  * rebalance that has already begun. */
 void rebalance_tell(struct step *s, struct group *g);
 

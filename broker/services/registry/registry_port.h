@@ -18,7 +18,8 @@
  * free the port with heap_free(). */
 struct registry_port *registry_port_new(struct net_loop *net, const char *host, const struct addr *at,
                                         struct listener_security *security);
-/* May be called on any loop. Returns NULL if `p` is NULL. */
+/* Returns the struct http_port inside the registry's port, or NULL if `p` is NULL. May be called on any event
+ * loop. */
 struct http_port *registry_http_port(struct registry_port *p);
 void registry_port_serve(struct registry_port *p);
 /* Stops the port. Call it on the control loop. The serving loop's calls to the registry's coordinator

@@ -14,8 +14,8 @@
 
 enum { OWNED_PAGE_BYTES = 128 * 1024, OWNED_PAGE_VISITS = 20000 };
 
-/* One page of the items that a user owns. This is the `out` of a coordinator's ListOwned request, which has
- * no `in`. */
+/* One page (one part of a long listing) of the groups or transactional ids that a user owns. This is the
+ * `out` of a coordinator's ListOwned request, which has no `in`. */
 struct owned_page {
     /* Whose items to list; null for the common account, which has the items without an owner. */
     struct slice user;
@@ -27,15 +27,15 @@ struct owned_page {
     size_t visits;
 };
 
-/* Returns true if the page has reached its limit of bytes or of work. A page that isn't full is the last page
- * of the listing. */
+/* Returns true if this page (one part of a long listing) has reached its limit of bytes or of work. A page
+ * that isn't full is the last page of the listing. */
 static inline bool owned_page_is_full(const struct owned_page *page)
 {
     return page->bytes >= OWNED_PAGE_BYTES || page->visits >= OWNED_PAGE_VISITS;
 }
 
-/* Adds an item to the page, and copies the item's name. item.detail isn't copied, so it must last as long as
- * the arena. */
+/* Adds an item, such as a group, to one page of a ListOwned listing, and copies the item's name. item.detail
+ * isn't copied, so it must last as long as the arena. */
 static inline void owned_page_add(struct owned_page *page, struct arena *a,
                                   struct ListOwnedResponse_Item item)
 {

@@ -26,10 +26,10 @@ struct slice owner_name(const struct account *owner);
  * the owner so far, or NULL for a new item. */
 struct account *owner_after_record(struct accounts *all, struct account *owner, struct slice name);
 
-/* Puts the owner's name into a header of the step's last record. A null name adds no header. */
+/* Puts the owner's name into a header of the last record in fx->records. A null name adds no header. */
 void step_name_owner(struct step_effects *fx, struct slice name);
-/* These two functions return the owner's name from a record's headers, or null if the record names no
- * owner. */
+/* owner_of_step_record() and owner_of_log_record() return the name of the user whom a record's headers name
+ * as the owner, or null if the record names no owner. */
 struct slice owner_of_step_record(const struct batch_record *r);
 struct slice owner_of_log_record(const struct record *r);
 

@@ -54,7 +54,7 @@ struct step_listing {
      * request in again. */
     bool continues;
     /* private */
-    bool is_stale; /* the partition was loaded again meanwhile */
+    bool is_stale; /* the coordinator has loaded its partition again since the listing began */
     uint64_t seed; /* the hash seed of the map for which `at` is a cursor */
     uint32_t at, visited;
     size_t capacity; /* how many elements the response's array has room for */
@@ -91,9 +91,11 @@ struct step_request {
     /* The coordinator sets this when it refuses an offset commit that may be older than one on a newer
      * connection. The caller must close the request's connection, which the client may have abandoned. */
     bool overtaken;
-    /* The request's regular expression was matched against the topics of an older metadata image. */
+    /* True if the request's regular expression was matched against the topics of a metadata image that is no
+     * longer the newest. */
     bool matched_earlier;
-    /* When the request was first decided, a record would have committed without any follower. */
+    /* True if, when the coordinator began to decide the request, a new record would have been committed
+     * without waiting for any follower. */
     bool commits_alone;
 };
 
@@ -106,8 +108,11 @@ struct step_effects {
     struct list responses;
     /* Requests whose responses wait until the high watermark has passed all records so far. */
     struct list responses_committed;
-    struct list again;          /* requests whose wait is over: each is decided again, in a step of its own */
-    VECTOR(const void *) tasks; /* work outside the partition; the coordinator's header gives the type */
+    /* Requests whose wait is over, and that the caller must pass to the coordinator again, one at a time. */
+    struct list again;
+    /* Work with I/O that the caller must start, such as sending markers; the coordinator's header gives the
+     * type. */
+    VECTOR(const void *) tasks;
     VECTOR(struct event) events; /* events for `weir events`; their texts are in `arena` */
     /* The group or transactional id that was refused because of the memory limit, or null. Points into the
      * request. */
@@ -119,7 +124,8 @@ struct step_effects {
     struct bytes scratch; /* for step_add_record() */
 };
 void step_effects_init(struct step_effects *fx, struct heap *heap);
-/* Prepares `fx` for the next step. Its lists of requests must be empty. */
+/* Empties `fx` for the coordinator's next request or tick. The lists of requests in `fx` must be empty
+ * already. */
 void step_effects_reset(struct step_effects *fx);
 void step_effects_drop(struct step_effects *fx);
 
@@ -128,11 +134,13 @@ void step_effects_drop(struct step_effects *fx);
 struct proto_record;
 void step_add_record(struct step_effects *fx, const struct proto_record *row, const void *key,
                      int value_version, const void *value, int64_t wall_ms);
-/* For a step whose append failed: drops its records, and refuses the requests that depend on them. */
+/* Drops the records in `fx` after their append has failed, and refuses the requests that depend on those
+ * records with `err`. */
 void step_fail(struct step_effects *fx, void (*refuse)(struct step_request *r, enum err err), enum err err);
 
-/* Returns the next of `items` for a request that lists them, or NULL when this step has done enough or the
- * listing has ended. In each step, call it until it returns NULL, and then call step_list_respond(). */
+/* Returns the next group or transactional id in `items`, for a request that lists them in several steps.
+ * Returns NULL when the current step has done enough work, or the listing has ended. In each step, call this
+ * function until it returns NULL, and then call step_list_respond(). */
 void *step_list_next(struct step_request *r, const struct map *items);
 /* Makes room for one more element in the response's array `v`, which has `n` elements. Returns `v`, or a
  * larger copy of `v`. */

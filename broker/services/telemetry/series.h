@@ -52,6 +52,7 @@ struct scrape {
     struct series *next; /* the next series to write; NULL to go on to the next metric */
 };
 void scrape_begin(struct scrape *s, struct series_table *t);
-/* Appends about `len` bytes of complete lines. Returns false when all is written. */
+/* Appends about `len` bytes of the clients' metrics to `to`, as complete lines of text for Prometheus.
+ * Returns false when all metrics are written. */
 bool scrape_write_next(struct scrape *s, struct bytes *to, size_t len);
 void scrape_end(struct scrape *s);

@@ -24,7 +24,7 @@ size_t telemetry_bytes_max(uint64_t node_memory);
 
 struct telemetry;
 struct telemetry *telemetry_new(struct heap *heap, uint64_t seed, size_t clients_max, size_t bytes_max);
-void telemetry_drop(struct telemetry *t); /* NULL is fine */
+void telemetry_drop(struct telemetry *t); /* `t` may be NULL */
 
 /* Decides a GetTelemetrySubscriptions request. `s` is the client's current subscription. Returns
  * E_THROTTLING_QUOTA_EXCEEDED if the request comes too early. */

@@ -8,13 +8,14 @@
 #pragma once
 #include "broker/node/node.h"
 
-/* Turns the hold on commits on or off. While the hold is on, each EndTxn request that asks for a commit
- * waits. The caller must limit how long the hold lasts. */
+/* Makes the transaction coordinators of this event loop hold back commits, or lets commits go on again. While
+ * the hold is on, each EndTxn request that asks for a commit waits. The caller must limit how long the hold
+ * lasts. */
 void commits_hold(struct serving_loop *owner, bool is_on);
 
 struct commits {
-    /* How many commits have ever begun on this loop. This can rise even during a hold, when a new coordinator
-     * finds prepared commits in its log. */
+    /* How many transaction commits have ever begun on this event loop. The number can rise even while
+     * commits_hold() holds commits back, when a new coordinator finds prepared commits in its log. */
     uint64_t n_begun;
     /* The transactional id of the oldest commit under way, or null if there is none. Valid until the current
      * callback ends. */

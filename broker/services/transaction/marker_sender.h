@@ -42,16 +42,17 @@ struct ending {
 struct marker_sender *marker_sender_new(struct serving_loop *owner, void (*written)(struct ending *e));
 void ending_init(struct ending *e, struct heap *heap, const struct transaction_end *end,
                  int32_t coordinator_epoch);
-/* Starts writing the transaction's markers. When all are written, the sender's `written` callback runs once,
- * never inside this call. That callback may drop `e`. */
+/* Starts to send the commit or abort markers of the transaction `e` to the leaders of its partitions. When
+ * all markers are written, the sender's `written` callback runs once, never inside this call. That callback
+ * may drop `e`. */
 void ending_begin(struct marker_sender *s, struct ending *e);
-/* Frees the ending, and sends no more markers for its transaction. May be called at any time. */
+/* Frees `e`, and sends no more commit or abort markers for its transaction. May be called at any time. */
 void ending_drop(struct ending *e);
 
-/* Call it after each new metadata image. Markers that wait for a partition's former leader are then sent to
- * the new leader. */
+/* Sends the transaction markers that wait for a partition's former leader to the partition's new leader. Call
+ * it after each new metadata image. */
 void marker_sender_on_new_image(struct marker_sender *s);
-/* Stops the sender. All endings must have been dropped before. The message `call` is returned when the
- * connections have closed. */
+/* Stops the sender of transaction markers. ending_drop() must have been called for all its transactions
+ * before. Completes `call` (base/call.h) when the connections have closed. */
 void marker_sender_stop(struct marker_sender *s, struct msg *call);
 void marker_sender_drop(struct marker_sender *s);

@@ -95,10 +95,10 @@ void transactions_configure(struct transactions *ts, const struct transaction_co
  * refused with `err`, in fx->responses. */
 void transactions_close(void *core, enum err err, struct step_effects *fx);
 
-/* To load the partition, call this for each record in order, and then call transactions_loaded(). That
- * function puts the transactions that the previous coordinator had prepared into fx->tasks. A null value is a
- * tombstone. For a record that can't be read, this returns an error and changes nothing; loading may
- * continue. */
+/* Applies one record of __transaction_state to the coordinator's state. To load the partition, call this for
+ * each record in order, and then call transactions_loaded(). That function puts the transactions that the
+ * previous coordinator had prepared into fx->tasks. A null value is a tombstone. For a record that can't be
+ * read, transactions_replay() returns an error and changes nothing; loading may continue. */
 enum err transactions_replay(void *core, struct slice key, struct slice value, struct slice owner);
 void transactions_loaded(void *core, struct step_time now, struct step_effects *fx);
 
@@ -114,8 +114,8 @@ void transactions_tick(void *core, struct step_time now, struct step_effects *fx
 /* Returns when transactions_tick() next has work, or INT64_MAX for never. */
 int64_t transactions_due(const void *core);
 
-/* Tells the coordinator the result of appending the last step's records. It must be called right after that
- * step, in the same callback of the loop. With E_OK the records are in the log, and are now applied.
- * Otherwise nothing changes, and the requests that made the records are refused with `err`, in
- * fx->responses. */
+/* Tells the coordinator the result of appending the records of its last step (the handling of one request or
+ * tick). It must be called right after that step, in the same callback of the event loop. With E_OK the
+ * records are in the log, and are now applied. Otherwise nothing changes, and the requests that made the
+ * records are refused with `err`, in fx->responses. */
 void transactions_appended(void *core, struct step_effects *fx, enum err err, struct step_time now);

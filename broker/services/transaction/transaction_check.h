@@ -3,8 +3,8 @@
  * 1 add partitions to the transaction themselves, so the coordinator only verifies the partitions. For
  * clients of version 2, the coordinator adds the partitions.
  *
- *       partition_verify() ─► transaction_check_start() ─► AddPartitionsToTxn ─► coordinator
- *       done() ◄─ partition_verified() ◄────────────────── response ◄────────────────┘
+ *       transaction_gate_enter() ─► transaction_check_start() ─► AddPartitionsToTxn ─► coordinator
+ *       done() ◄─ transaction_gate_on_checked() ◄─────────────── response ◄────────────────┘
  *
  * The coordinator is the leader of the transactional id's partition of __transaction_state. If the producer's
  * previous transaction is still ending, weir's coordinator waits, and returns CONCURRENT_TRANSACTIONS only if
@@ -17,10 +17,10 @@
  * Loop:   the serving loop of the partitions. Checks for several loops can be chained by `next`. The loop of
  *         the first check then sends the request, on its own connection.
  * Memory: a check, with all that it points to, must stay valid until `done`.
- * Order:  `done` runs once for each check, after partition_verified() has got the result for each of the
- *         check's partitions. `done` never runs inside transaction_check_start().
- * Errors: partition_verified() gets the coordinator's error for the partition. All partitions get the same
- *         error if the whole request failed: E_COORDINATOR_NOT_AVAILABLE (there is no coordinator),
+ * Order:  `done` runs once for each check, after transaction_gate_on_checked() has got the result for each of
+ *         the check's partitions. `done` never runs inside transaction_check_start().
+ * Errors: transaction_gate_on_checked() gets the coordinator's error for the partition. All partitions get
+ *         the same error if the whole request failed: E_COORDINATOR_NOT_AVAILABLE (there is no coordinator),
  *         E_NETWORK_EXCEPTION (no response), E_NOT_COORDINATOR, E_COORDINATOR_LOAD_IN_PROGRESS. For a fenced
  *         producer the error is E_INVALID_PRODUCER_EPOCH. Clients don't expect all of these errors, so the
  *         caller translates them as Kafka does for the client's API. */
@@ -34,12 +34,14 @@ struct AddPartitionsToTxnResponse;
 struct transaction_check_partition {
     struct slice topic;
     struct partition_id id;
-    uint64_t check_id; /* as transaction_gate_enter() has set it */
-    enum err err;      /* the result */
+    /* Identifies this check at the partition; transaction_gate_enter() has chosen the id. */
+    uint64_t check_id;
+    enum err err; /* the coordinator's result for this partition */
 };
 
 struct transaction_check {
-    uint64_t user; /* request_user_hash() of the producer's request */
+    /* Identifies the producer's user for fair queueing: request_user_hash() of the producer's request. */
+    uint64_t user;
     struct slice transactional_id;
     int64_t producer_id;
     int16_t producer_epoch;
@@ -61,11 +63,13 @@ struct transaction_check {
 };
 
 void transaction_check_start(struct transaction_check *first);
-/* Sets `err` of all partitions in the chain from the coordinator's response. `a` is for temporary memory. */
+/* Sets `err` of each partition from the coordinator's AddPartitionsToTxn response, in the check `first` and
+ * in all checks that are chained to it by `next`. `a` is for temporary memory. */
 void transaction_check_read(struct transaction_check *first, const struct AddPartitionsToTxnResponse *out,
                             struct arena *a);
 
-/* Creates the sender through which a loop sends its checks to the coordinators. Each loop has one. After
- * sender_stop(), all checks fail with E_NETWORK_EXCEPTION. */
+/* Creates the sender through which an event loop asks transaction coordinators whether partitions are in a
+ * transaction. Each loop has one sender. After sender_stop(), all such checks fail with
+ * E_NETWORK_EXCEPTION. */
 struct sender *transaction_checks_new(struct net_loop *net);
 void transaction_checks_drop(struct sender *checks);

@@ -76,8 +76,8 @@ struct step {
 struct transaction *transaction_find(const struct transactions *ts, struct slice id);
 /* Returns the bytes that the transactional id counts for in its owner's account. */
 size_t transaction_size(const struct transaction *t);
-/* Adds a record with the transactional id's new state to the step. With v == NULL, the record is a tombstone
- * that deletes the id. */
+/* Adds a record with the transactional id's new state to the records that the coordinator is about to append.
+ * With v == NULL, the record is a tombstone that deletes the id. */
 void transaction_add_record(struct step *s, struct slice id, const struct TransactionLogValue *v);
 /* Responds to `r` when all in-sync replicas have every record that the response depends on. With E_OK, the
  * caller must have filled in r->out. */
@@ -90,7 +90,8 @@ void transaction_respond_now(struct step *s, struct step_request *r, enum err er
 void transaction_init_producer(struct step *s, struct step_request *r);
 void transaction_add_partitions(struct step *s, struct step_request *r);
 void transaction_end(struct step *s, struct step_request *r);
-/* Ends the transaction, once all its markers are written. */
+/* Adds the CompleteCommit or CompleteAbort record that ends the transaction. Call it once all the
+ * transaction's markers are written. */
 void transaction_complete(struct step *s, struct transaction *t);
 void transaction_time_out(struct step *s, struct transaction *t);
 

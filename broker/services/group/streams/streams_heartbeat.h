@@ -8,8 +8,10 @@
 struct streams_heartbeat_result {
     /* Must come first, so that group_refuse() can fill it in. */
     struct StreamsGroupHeartbeatResponse response;
-    /* The next two fields begin zeroed. Ignore them if the response has an error. */
+    /* `missing` and `missing_detail` begin zeroed. Ignore both if the response has an error. */
     /* The internal topics that the topology needs, but that don't exist. */
     struct CreateTopicsRequest missing;
-    struct slice *missing_detail; /* points to the text in the response that names the missing topics */
+    /* Points to the text in the response that names the missing internal topics, so that the handler can add
+     * why a topic can't be created. NULL unless the response has the status MISSING_INTERNAL_TOPICS. */
+    struct slice *missing_detail;
 };

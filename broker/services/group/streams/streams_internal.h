@@ -31,14 +31,14 @@ struct streams_basis {
 struct streams_group {
     struct arena arena;        /* memory of the topology */
     struct topology *topology; /* NULL if the log lacks the topology's record */
-    /* groups.images when the topology was last compared with the cluster's topics. */
+    /* The number of the metadata image (groups.images) with whose topics the topology was last compared. */
     uint32_t images;
     struct streams_basis basis;
 
     /* The remaining fields aren't stored in the log, and Kafka doesn't store them either. */
     int64_t delayed_until;    /* no assignment is computed before this time */
     int32_t endpoints_epoch;  /* changes whenever the members' endpoints or their tasks change */
-    bool endpoint_removed;    /* the next heartbeat raises endpoints_epoch */
+    bool endpoint_removed;    /* a member's endpoint has gone, so the next heartbeat raises endpoints_epoch */
     struct slice shutdown_by; /* the member that asked the application to shut down; null if none did */
 };
 

@@ -125,7 +125,7 @@ void topology_resolve(struct topology *t, const struct image *image);
 bool topology_is_ready(const struct topology *t);
 /* Returns the subtopology's index, or -1 if there is none with that id. */
 int32_t topology_find_subtopology(const struct topology *t, struct slice id);
-/* Returns NULL if the topology doesn't use that topic. */
+/* Returns the topology's entry for the topic `name`, or NULL if the topology doesn't use that topic. */
 struct topology_topic *topology_find_topic(const struct topology *t, struct slice name);
 struct slice topology_copy_id(const struct topology *t, int32_t subtopology, struct arena *a);
 /* Fills a CreateTopics request with the topology's missing internal topics, or with as many of them as one
@@ -149,7 +149,7 @@ struct sticky_member {
     struct slice process_id;     /* the same for all threads of one instance of the application */
     struct task_offsets on_disk; /* the tasks whose state the member has reported to have */
     struct assignment before;
-    struct assignment after; /* the result, from the arena */
+    struct assignment after; /* the member's new tasks, which assign_sticky() allocates from its arena */
 };
 
 /* Assigns the tasks of a ready topology to n > 0 members.

@@ -33,8 +33,9 @@ struct registry_call {
 };
 
 void registry_call(struct net_loop *net, struct registry_call *call);
-/* Returns true if the call failed because there was no coordinator, or timed out. As far as is known, no
- * coordinator has then decided the request. */
+/* Returns true if a request to the registry's coordinator has failed because there was no coordinator, or has
+ * timed out. `out` is the request's result. As far as is known, no coordinator has then decided the
+ * request. */
 bool registry_gave_no_decision(const struct RegistryResponse *out);
 
 struct sender *registry_calls_new(struct net_loop *net);

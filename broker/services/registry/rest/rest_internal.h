@@ -16,18 +16,21 @@ typedef struct RegistryResponse_Entry registry_entry;
 /* A cache of the coordinator's responses to look-ups by schema id. An id never comes to mean another schema,
  * so even an old response has the right schema. */
 struct response_cache {
-    struct map entries; /* look_up_key() → the coordinator's response */
+    struct map entries; /* the coordinator's responses, by the key that look_up_key() makes of a request */
     struct fair_cache shares;
     struct uuid topic_id;
-    /* After the coordinator has failed, cached look-ups don't wait for the coordinator until this time. */
+    /* After the coordinator has failed, look-ups that have a cached response don't wait for the coordinator
+     * until this time. */
     int64_t outage_until;
-    /* The time of the last deletion through this broker; no older response counts as fresh. */
+    /* The time of the last deletion through this broker. A response that was cached before this time doesn't
+     * count as fresh. */
     int64_t deleted_at;
 };
 
 struct registry_rest {
     struct net_loop *net;
-    /* Runs the work on schemas; separate from the node's, so that no schema delays a Produce request. */
+    /* The queue in the thread pool for parsing and comparing schemas. It is separate from the queue that
+     * decompresses records (node.unpacker), so that no schema delays a Produce request. */
     struct unpacker *workers;
     struct client_log log;
     struct response_cache cache;
@@ -91,7 +94,8 @@ struct exchange {
     bool is_from_cache;
     /* The query's parameters; null if one is missing, or the route doesn't list it. */
     struct slice parameters[REST_PARAMETERS];
-    /* The client may want the schema printed in another format, which needs the schemas that it refers to. */
+    /* True if the client may want the schema printed in another format. Printing needs the schemas that this
+     * schema refers to. */
     bool wants_format;
 
     /* The response. If `status` is set, the response is an error. */
@@ -101,7 +105,8 @@ struct exchange {
     struct json json;
 
     int64_t to_skip, to_list; /* for paging: how many items of a list to skip, and how many to list */
-    registry_entry result;    /* its id is 0 while there is no result */
+    /* The schema version with which to respond; its id is 0 while there is no result. */
+    registry_entry result;
 
     /* The next fields concern the schema in the request's body. */
     struct references references;
@@ -110,16 +115,19 @@ struct exchange {
     int n_comparisons;
 };
 
-/* ---- exchange.c. If the exchange has an error before or after their work, the first three functions respond
- * with that error ---- */
+/* ---- exchange.c. exchange_call(), exchange_work() and exchange_respond() respond with the exchange's error,
+ * if it has one before or after their work ---- */
 
-void exchange_call(struct exchange *x, exchange_fn then); /* sends x->call.in to the coordinator */
-void exchange_work(struct exchange *x, exchange_fn work, exchange_fn then); /* `work` runs in the pool */
+/* Sends x->call.in to the registry's coordinator, and then runs `then`. */
+void exchange_call(struct exchange *x, exchange_fn then);
+/* Runs `work` in the thread pool, and then `then` on the event loop. */
+void exchange_work(struct exchange *x, exchange_fn work, exchange_fn then);
 void exchange_respond(struct exchange *x);
 /* Like exchange_call(), but uses a cached response of the coordinator if that is younger than `fresh_ms`, or
  * if there is no coordinator. */
 void exchange_call_cached(struct exchange *x, int64_t fresh_ms, exchange_fn then);
-/* Returns the request's key in the response cache. */
+/* Returns the key under which the coordinator's response to a look-up by schema id or GUID is cached. The key
+ * is allocated from the request's arena. */
 struct slice look_up_key(struct http_request *r, int32_t skip);
 void exchange_serve(struct http_request *r); /* the handler of every route */
 /* Sets the error with which the request will be answered, unless an error is set already. Always returns
@@ -135,7 +143,8 @@ const registry_entry *exchange_first_result(const struct exchange *x);
 
 /* ---- parameters.c ---- */
 
-/* After a bad parameter, sets the exchange's error and returns false. */
+/* Reads the query parameters of the HTTP request into x->parameters. If a parameter is bad, sets the error
+ * with which the request will be answered, and returns false. */
 bool exchange_read_parameters(struct exchange *x);
 bool exchange_flag(const struct exchange *x, enum rest_parameter p);
 /* Iterates over the values of a query parameter that may be repeated. Set `rest` to the request's query
@@ -145,9 +154,11 @@ bool exchange_next_parameter(struct exchange *x, enum rest_parameter p, struct s
 
 /* ---- audit.c ---- */
 
-/* Sets the exchange's error and returns false if the audit log is too far behind for another change. */
+/* Returns true if the HTTP request may make a change. If too many of the user's audit lines aren't written
+ * yet, sets the error with which the request will be answered, and returns false. */
 bool exchange_may_change(struct exchange *x);
-/* Writes a change to the audit log. Call it after each call to the coordinator. */
+/* Writes a line to the audit log if the request in x->call has changed the registry, or may have changed it.
+ * Call this after each request to the registry's coordinator. */
 void exchange_audit_call(struct exchange *x);
 
 /* ---- schemas.c ---- */
@@ -155,5 +166,5 @@ void exchange_audit_call(struct exchange *x);
 /* Serves the operations that have a schema in their body: REGISTRY_REGISTER, REGISTRY_LOOK_UP and
  * REGISTRY_CHECK. */
 void serve_posted_schema(struct exchange *x);
-/* Responds with x->result, in the format that the client wants. */
+/* Responds to the HTTP request with the schema version in x->result, in the format that the client wants. */
 void respond_with_result(struct exchange *x);

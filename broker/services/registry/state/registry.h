@@ -24,7 +24,8 @@
 enum {
     SUBJECT_LEN_MAX = 500,
     SUBJECT_VERSIONS_MAX = 10000,
-    /* References of one schema; also of one response, including the indirect references. */
+    /* The limit on the references of one schema. The limit also applies to the references in one response,
+     * including the indirect ones. */
     REFERENCES_MAX = 1000,
     /* Bytes of a schema's references; limited because the coordinator parses them on its loop. */
     REFERENCES_TEXT_MAX = 128 << 10,
@@ -56,8 +57,8 @@ enum registry_op {
     /* Gets the versions with which a new schema has to be compatible. Fields: Subject, Version, References,
      * Extras. */
     REGISTRY_CHECK,
-    /* Fields: Subject, a schema as for REGISTRY_LOOK_UP, Fingerprint, LatestOnly. In the mode IMPORT also Id,
-     * Version and Guid. */
+    /* Registers a schema in a subject. Fields: Subject, a schema as for REGISTRY_LOOK_UP, Fingerprint,
+     * LatestOnly. In the mode IMPORT also Id, Version and Guid. */
     REGISTRY_REGISTER,
     REGISTRY_DELETE,     /* fields: Subject, Version, Permanent */
     REGISTRY_GET_CONFIG, /* fields: Subject, WithDefaults */
@@ -65,8 +66,8 @@ enum registry_op {
      * that setting. A request without any value deletes the config, and the response has the old values. */
     REGISTRY_SET_CONFIG,
     REGISTRY_GET_MODE, /* fields: Subject, WithDefaults */
-    /* Fields: Subject, Mode, Force. A request without a mode deletes the subject's mode, and the response has
-     * the old value. */
+    /* Changes a subject's mode. Fields: Subject, Mode, Force. A request without a mode deletes the subject's
+     * mode, and the response has the old value. */
     REGISTRY_SET_MODE,
     REGISTRY_TAKE_OVER,
     /* Lists the Ids and Guids of the versions of Subject that aren't deleted, if there are any. */
@@ -79,8 +80,8 @@ enum registry_op {
 
 enum entry_role {
     ENTRY_RESULT = 1,
-    /* Another entry, or the request, refers to this entry's schema. The entry comes after the entries that it
-     * refers to itself. */
+    /* Another entry of the response, or the request's schema, refers to this entry's schema. Such an entry
+     * comes after the entries to which its own schema refers. */
     ENTRY_IMPORT = 2,
     /* The request's schema must be compatible with this entry, at the response's Level. */
     ENTRY_TO_CHECK = 4,
@@ -161,9 +162,9 @@ void registry_set_over_quota(struct registry *reg, bool is_over_quota);
 
 /* ---- the words and the JSON that records and the REST API share (words.c) ---- */
 
-/* Returns NULL if the level is unset or invalid. */
+/* Returns the name of a compatibility level, or NULL if the level is unset or invalid. */
 const char *compatibility_name(int level);
-/* Returns NULL if the mode is unset or invalid. */
+/* Returns the name of a registry mode, or NULL if the mode is unset or invalid. */
 const char *registry_mode_name(int mode);
 enum compatibility compatibility_by_name(struct slice name); /* Returns COMPAT_UNSET for an unknown name. */
 enum registry_mode registry_mode_by_name(struct slice name); /* Returns MODE_UNSET for an unknown name. */
@@ -171,8 +172,8 @@ enum normalization normalization_of(const struct doc *d);
 bool subject_has_context(struct slice name);
 /* Returns why the name is invalid, or NULL if it is valid. */
 const char *subject_name_problem(struct slice name);
-/* Returns true if the request has any value of a config. A SET_CONFIG request without one deletes the
- * config. */
+/* Returns true if the request has a value for any of a subject's settings. A SET_CONFIG request without any
+ * value deletes the subject's config. */
 bool request_has_settings(const struct RegistryRequest *in);
 /* Parses settings that are stored as JSON. Returns NULL if the text is empty, or isn't JSON. */
 const struct doc *settings_parse_object(struct arena *a, struct slice text);
@@ -180,14 +181,15 @@ const struct doc *settings_parse_object(struct arena *a, struct slice text);
  * Returns NULL if the member is valid. Otherwise returns the problem, worded as the end of a sentence. */
 const char *setting_problem(struct arena *a, const struct doc *member);
 
-/* These two functions read a schema's references, from a JSON list or from its text. The results are in the
- * arena of `w`. After false, schema_why() has the reason. For a schema without references, `list` is NULL or
- * `text` is empty. */
+/* references_read() reads a schema's references from a parsed JSON list, and references_parse() from the
+ * list's text. The results are in the arena of `w`. After false, schema_why() has the reason. For a schema
+ * without references, `list` is NULL or `text` is empty. */
 bool references_read(struct schema_work *w, const struct doc *list, struct references *out);
 bool references_parse(struct schema_work *w, struct slice text, struct references *out);
 struct slice references_text(const struct references *all, struct arena *a);
 
-/* These two functions write the members of a JSON object for one version. entry_write_place() writes subject,
- * version and id. entry_write_schema() writes schemaType, references, metadata, ruleSet and schema. */
+/* Both functions write members of the JSON object that describes one version of a subject.
+ * entry_write_place() writes subject, version and id. entry_write_schema() writes schemaType, references,
+ * metadata, ruleSet and schema. */
 void entry_write_place(struct json *j, const struct RegistryResponse_Entry *e);
 void entry_write_schema(struct json *j, const struct RegistryResponse_Entry *e);

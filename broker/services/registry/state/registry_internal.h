@@ -30,7 +30,8 @@ struct content_hash {
 /* Hashes of a version's metadata and rules (its "contract"), with everything that a request needs to compare.
  * So no request has to parse the metadata and rules of each version. */
 struct contract_digest {
-    /* Hashes of the whole contract; `unnumbered` leaves out the property confluent:version. */
+    /* Hashes of the schema's metadata and rules together. `unnumbered` leaves out the property
+     * confluent:version. */
     uint64_t whole, unnumbered;
     int32_t number; /* the property confluent:version; 0 if it is missing */
     bool has_metadata;
@@ -68,14 +69,16 @@ struct subject_version {
     struct stored_schema *schema;
     struct list of_schema;
     struct charge charge;
-    /* The number of the last request whose response has this version as a referenced schema. */
+    /* The number of the last request whose response has this version as a referenced schema. It keeps the
+     * version from being added to one response twice. */
     uint64_t imported_by;
 };
 
 struct subject_config {
     enum compatibility level;
     enum normalization normalize;
-    /* The other settings, as text from settings_text(); each subject has its own copy. */
+    /* The settings besides `level` and `normalize`, as text from settings_text(). Each subject has its own
+     * copy. */
     struct slice further;
 };
 
@@ -121,8 +124,8 @@ struct stray_record {
 struct last_ids {
     int32_t used;
     int32_t deleted; /* the highest id that was deleted permanently */
-    /* The highest id when weir took the topic over from another registry; only release 0.3.0 needs it, after
-     * a downgrade. */
+    /* The highest schema id when weir took the topic over from another registry. Only release 0.3.0 needs
+     * this id, after a downgrade. */
     int32_t inherited;
 };
 
@@ -154,7 +157,8 @@ struct contract_plan {
     struct contract next; /* the metadata and rules that a new version would get */
     /* A new version also gets its version number as the property confluent:version. */
     bool gets_number;
-    /* Hashes of the contract that the request names, and of `next`. */
+    /* Hashes of the metadata and rules that the request names (`named`), and of those in `next`
+     * (`inherited`). */
     struct contract_digest named, inherited;
     /* Hash of the name of the property that divides versions into compatibility groups; 0 if there are no
      * groups. */
@@ -217,14 +221,16 @@ struct further_settings step_settings(const struct registry_step *s);
 
 struct contract_digest contract_digest_of(const struct registry *reg, struct arena *a,
                                           const struct contract *c);
-/* Returns true if the contract `d` has metadata, and that metadata has all properties of `part` with the same
- * values. */
+/* Returns true if `d` has metadata, and that metadata has all properties of `part` with the same values. `d`
+ * and `part` are each the hashes of a schema's metadata and rules. */
 bool contract_digest_includes(const struct contract_digest *d, const struct contract_digest *part);
 /* Computes a schema's GUID as Confluent does: the MD5 of the text, the references, the metadata and the
  * rules. */
 struct uuid entry_compute_guid(struct schema_work *w, const registry_entry *e);
 
-/* Fills in s->contract. Call it before the next three functions. */
+/* Computes, in s->contract, the metadata and rules (the "contract") that the request names, and those that a
+ * new version would get. Call it before step_match_contract(), step_shares_group() and
+ * step_give_contract(). */
 void step_plan_contract(struct registry_step *s);
 enum contract_match { CONTRACT_DIFFERS, CONTRACT_AS_INHERITED, CONTRACT_AS_NAMED };
 enum contract_match step_match_contract(const struct registry_step *s, const struct subject_version *v);
@@ -238,11 +244,14 @@ bool step_give_contract(struct registry_step *s, registry_entry *e, struct contr
 void record_version(struct registry_step *s, const registry_entry *e, const struct account *owner);
 void record_version_removal(struct registry_step *s, const struct subject_version *v);
 void record_tombstone(struct registry_step *s, struct slice key);
-/* With last_version 0, the record is a tombstone. */
+/* Adds the DELETE_SUBJECT record for the request's subject, whose last version is last_version. With
+ * last_version 0, the record is a tombstone. */
 void record_subject_deletion(struct registry_step *s, int32_t last_version);
-/* If nothing in `config` is set, the record is a tombstone. */
+/* Adds the record that stores `config` for the request's subject. If nothing in `config` is set, the record
+ * is a tombstone. */
 void record_config(struct registry_step *s, struct subject_config config);
-/* With MODE_UNSET, the record is a tombstone. */
+/* Adds the record that stores `mode` for the request's subject. With MODE_UNSET, the record is a
+ * tombstone. */
 void record_mode(struct registry_step *s, enum registry_mode mode);
 void record_ownership(struct registry_step *s);
 
@@ -253,14 +262,17 @@ bool step_refuse(struct registry_step *s, enum registry_status status, const cha
 enum entry_detail { WITHOUT_TEXT, WITH_TEXT, WITH_IMPORTS };
 bool step_add_entry(struct registry_step *s, const struct subject_version *v, int roles,
                     enum entry_detail detail);
-/* Adds the versions that the request's schema refers to to the response. Parses the request's references into
+/* Adds to the response the versions that the request's schema refers to. Parses the request's references into
  * *references, with VERSION_LATEST replaced by the actual version. */
 bool step_add_request_imports(struct registry_step *s, struct references *references);
 bool step_need_subject(struct registry_step *s, bool with_deleted);
 struct subject_version *step_need_version(struct registry_step *s, bool with_deleted);
-/* Returns the config of the request's subject, with defaults for what isn't set. */
+/* Returns the compatibility level and `normalize` that apply to the request's subject. For a value that the
+ * subject doesn't set, the whole registry's value applies. The default level is BACKWARD. */
 struct subject_config step_config(const struct registry_step *s);
-/* Returns the mode of the request's subject, or the default if none is set. */
+/* Returns the mode that applies to the request's subject: the subject's own mode, or else the whole
+ * registry's mode, or else READWRITE. A registry-wide READONLY_OVERRIDE overrides the subject's mode. While
+ * another registry owns the topic, the mode is READONLY. */
 enum registry_mode step_mode(const struct registry_step *s);
 /* Returns true if the schema refers to version `number` of `subject`. The number 0 stands for any version. */
 bool stored_schema_refers_to(const struct stored_schema *schema, struct slice subject, int32_t number);

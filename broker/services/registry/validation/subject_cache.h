@@ -21,9 +21,11 @@ enum { SUBJECT_CACHE_BYTES = 8 << 20, SUBJECT_ASK_GAP_MS = 50, SUBJECT_TRUST_MS 
 
 /* One Produce request's access to the cached schema ids of a subject. */
 struct subject_use {
-    /* The subject's ids; before a refresh, this is empty if the cached ids are too old. */
+    /* The subject's schema ids. If the cached ids are too old, this is empty until subject_refresh() has
+     * fetched them again. */
     struct schema_ids ids;
-    const char *problem; /* why the refresh has failed, if it has; `ids` then has the last known ids */
+    /* Why subject_refresh() has failed, or NULL; after a failure, `ids` has the last known ids. */
+    const char *problem;
     /* private */
     struct cached_subject *subject;
     struct id_list *list;
@@ -37,14 +39,15 @@ struct subject_use {
  * to `user`, and calls to the registry wait for that user's turn. */
 struct subject_use *subject_use_begin(struct subject_cache *c, struct slice topic, enum record_field field,
                                       uint64_t user, struct arena *a);
-/* Fetches the subject's ids from the registry again. The message `call` is returned within about two
+/* Fetches the subject's schema ids from the registry again. Completes `call` (base/call.h) within about two
  * seconds. */
 void subject_refresh(struct subject_use *use, struct msg *call);
-/* Call it after a refresh, for an id that use->ids lacks. Returns NULL if the registry has said that the
- * subject doesn't have the id. Otherwise returns the reason why that is unknown, for example because the
- * refresh has failed. */
+/* Says whether a schema id that use->ids lacks is known to be wrong. Returns NULL if the registry has said
+ * that the subject doesn't have the id. Otherwise returns the reason why that is unknown, for example because
+ * the registry couldn't be reached. Call it after subject_refresh() has finished. */
 const char *subject_use_problem(const struct subject_use *use, struct schema_id id);
-void subject_use_end(struct subject_use *use); /* must not be called during a refresh */
+/* Ends the request's access to the subject. Must not be called while subject_refresh() is in progress. */
+void subject_use_end(struct subject_use *use);
 
 /* Keeps a new producer's batches in order while the registry is unavailable. A batch is "postponed" if it
  * gets a retriable error because its schema ids can't be checked. A log accepts any batch as the first batch

@@ -29,9 +29,12 @@ struct share_group {
     struct share_progress progress;
     struct share_task *task; /* the group's running calls to the share coordinator; NULL if there are none */
     int64_t check_due;       /* when to look for partitions to initialize or delete */
-    /* When to initialize again the partitions whose state the share coordinator has lost. */
+    /* When to initialize again any of the group's partitions whose state is missing at the share
+     * coordinator. */
     int64_t restore_due;
-    int32_t retry_ms; /* the delay before the next check; it grows as long as checks find work */
+    /* The delay before the next share_check(); grows as long as each check finds partitions to initialize or
+     * delete. */
+    int32_t retry_ms;
 };
 
 /* ---- share_members.c ---- */
@@ -47,16 +50,17 @@ void share_record_progress(struct step *s, struct slice group, struct share_prog
 
 /* ---- share_progress.c ---- */
 
-/* Schedules share_check() for the group at the time `ms`. */
+/* Schedules share_check(), which looks for share group state to initialize or delete, for the group at the
+ * time `ms`. */
 void share_check_at(struct groups *gs, struct group *g, int64_t ms);
 /* Starts calls to the share coordinator (share_task.h) if the group has partitions whose state must be
  * initialized, or topics whose state must be deleted. */
 void share_check(struct step *s, struct group *g);
 /* Returns true if the memory limit lets the group have state for these further partitions. */
 bool share_may_initialize(struct step *s, struct slice group, struct assignment partitions);
-/* This function and share_begin_deleting() add a record that says which partitions' state will be initialized
- * or deleted. When that record has been appended, the calls to the share coordinator start. `r` is the
- * request that waits for the result, or NULL. `mg` is NULL for a new group. */
+/* share_begin_initializing() and share_begin_deleting() add a record that says which partitions' state will
+ * be initialized or deleted. When that record has been appended, the calls to the share coordinator start.
+ * `r` is the request that waits for the result, or NULL. `mg` is NULL for a new group. */
 struct share_task *share_begin_initializing(struct step *s, struct slice group, const struct modern_group *mg,
                                             struct assignment partitions, int32_t state_epoch,
                                             struct step_request *r);

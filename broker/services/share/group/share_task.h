@@ -20,8 +20,9 @@ struct share_task {
     bool restores;
     int32_t state_epoch;
     struct assignment partitions;
-    int64_t *start_offsets; /* for each partition; with -1, share.auto.offset.reset applies */
-    enum err *results;      /* the result for each partition, which the caller sets */
+    /* The start offset for each partition; with -1, share.auto.offset.reset applies. */
+    int64_t *start_offsets;
+    enum err *results; /* the result for each partition, which the caller sets */
     /* private */
     struct arena arena;
     struct step_request *request; /* the admin request that waits for this task; NULL if there is none */

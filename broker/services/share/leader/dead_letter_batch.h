@@ -32,8 +32,9 @@ struct dead_letter_batch {
     int64_t not_copied_offset;
 };
 
-/* Builds a batch in b->bytes, with the first dead letter and as many more as fit. b->ranges is cut down to
- * the records that got a letter. `originals` are the partition's intact batches from the first range on, from
+/* Builds a record batch for the dead-letter topic in b->bytes, with one record (a "letter") for each failed
+ * record in b->ranges. The batch gets the first letter, and as many more as fit. b->ranges is cut down to the
+ * records that got a letter. `originals` are the partition's intact batches from the first range on, from
  * which keys and values are copied. If `originals` is null, nothing is copied. A record that is gone or too
  * large gets a letter with only the headers. */
 void dead_letter_batch_build(struct dead_letter_batch *b, struct slice originals, struct codec_cache *codecs);

@@ -30,7 +30,8 @@ struct dead_letter_source {
     const struct share_client *client;
     struct partition_id id;
     struct in_flight *in_flight;
-    /* Runs after each write of dead letters, whether it failed or not. The callback may detach the source. */
+    /* Runs after each write to the dead-letter topic, whether the write failed or not. The callback may call
+     * dead_letters_detach() on `s`. */
     void (*attempted)(struct dead_letter_source *s);
     enum err err; /* why the dead letters can't be written; set once that has lasted a few seconds */
     /* private */
@@ -46,12 +47,14 @@ struct dead_letter_source {
 struct slice dead_letter_topic(struct settings group);
 
 void dead_letters_attach(struct dead_letters *all, struct dead_letter_source *s);
-/* Starts to write the source's dead letters. Call it when records have been stored as ARCHIVING. */
+/* Queues the writing of dead letters for the failed records of `s`, which is one partition of one share
+ * group. Call it when the share coordinator has stored records in the state ARCHIVING. */
 void dead_letters_wake(struct dead_letter_source *s);
 void dead_letters_detach(struct dead_letter_source *s);
 
 /* Creates the writer of dead letters for one serving loop. Each serving loop has one. */
 struct dead_letters *dead_letters_new(struct serving_loop *owner);
-/* Call it after all sources are detached. */
+/* Stops the event loop's writer of dead letters. Completes `call` (base/call.h) when the writes in progress
+ * have ended. Call it after dead_letters_detach() has been called for every attached partition. */
 void dead_letters_stop(struct dead_letters *all, struct msg *call);
 void dead_letters_drop(struct dead_letters *all);

@@ -31,7 +31,8 @@ enum { EXTRA_LOCKS_MAX = 10000 };
 
 struct delivery_rules {
     int64_t lock_ms;
-    /* No record is delivered for the first time if it is this many offsets or more after in_flight.start. */
+    /* No record is delivered for the first time if its offset is in_flight.start + max_locks or higher.
+     * in_flight.start is the first offset that is neither acknowledged nor archived. */
     int64_t max_locks;
     int16_t delivery_limit;
     bool may_renew;
@@ -46,7 +47,8 @@ struct record_range {
     uint64_t holder;      /* the share session that has acquired these records */
     uint64_t reservation; /* identifies the fetch that has reserved the records; 0 once they are delivered */
     int64_t lock_ends_ms; /* 0 until the records are delivered */
-    /* In the state AVAILABLE: how many records were in the last, failed delivery of these records. */
+    /* In the state AVAILABLE: how many records were delivered together in the last, failed delivery of these
+     * records. Near the delivery limit, the next delivery has half as many. */
     int32_t failed_with;
     int16_t delivery_count;
     uint8_t state;   /* enum delivery_state */
@@ -90,7 +92,8 @@ struct acquisition {
     struct arena *arena;
     uint64_t holder;
     int64_t max_records; /* in_flight_acquire() lowers this for records that are near the delivery limit */
-    /* Once an entry of `ranges` has this many new records, the log's next batch begins a new entry. */
+    /* Once an entry of `ranges` has this many newly acquired records, the records of the log's next batch go
+     * into a new entry. */
     int32_t batch_size;
     bool is_exact; /* stop at max_records, even inside a batch */
 
@@ -106,8 +109,8 @@ int64_t in_flight_next_available(const struct in_flight *f, int64_t from);
  * `end`. Returns the number of reserved records. `first` must be at most f->end. The calls for one
  * acquisition must come in the order of their offsets. */
 int64_t in_flight_acquire(struct in_flight *f, struct acquisition *a, int64_t first, int64_t end);
-/* Starts the locks of the records that `a` has reserved. Returns false if the records have been released
- * meanwhile. */
+/* Starts the acquisition locks of the records that a fetch has reserved in `a`, because the records are now
+ * sent to the consumer. Returns false if the records have been released meanwhile. */
 bool in_flight_deliver(struct in_flight *f, const struct acquisition *a, int64_t now_ms);
 /* Makes reserved records available again. Call it instead of in_flight_deliver(). */
 void in_flight_cancel(struct in_flight *f, const struct acquisition *a);
@@ -150,10 +153,11 @@ struct in_flight_write {
     int32_t n_finished; /* how many records from `start` on are acknowledged or archived */
 };
 struct in_flight_write in_flight_begin_write(struct in_flight *f);
-/* Call it when the share coordinator has committed the write. */
+/* Marks the delivery states that in_flight_begin_write() has returned as stored. Call it when the share
+ * coordinator has committed that write. */
 void in_flight_end_write(struct in_flight *f);
-/* Marks all states as changed, so that the next write stores them again. Call it when the share coordinator
- * has forgotten all batches. */
+/* Marks the delivery states of all records as changed, so that the next write to the share coordinator stores
+ * them again. Call it when the share coordinator has forgotten all states of the partition. */
 void in_flight_write_again(struct in_flight *f);
 
 /* ---- dead letters ---- */

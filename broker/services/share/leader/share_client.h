@@ -4,6 +4,7 @@
 #include "metadata/quota.h"
 
 struct share_client {
-    uint64_t user;             /* request_user_hash() of the client's request */
+    /* Identifies the client's user for fair queueing: request_user_hash() of the client's request. */
+    uint64_t user;
     struct quota_client quota; /* if this names no user, no quota applies */
 };

@@ -19,30 +19,32 @@
 #include "broker/services/share/leader/share_read.h"
 
 struct share_ticket {
-    /* The caller sets the next three fields, and zeroes the rest. */
-    struct acks acks; /* must have passed acks_are_valid() */
+    /* The caller sets `acks`, `fetches` and `is_new`, and zeroes the other fields. */
+    /* The member's acknowledgements for this partition; must have passed acks_are_valid(). */
+    struct acks acks;
     bool fetches;
     bool is_new; /* the partition is new in the share session, so the group's offsets may have been reset */
 
     /* The results. Except for the error about an invalid acknowledgement, the errors are the same as those of
      * a Fetch request. */
     enum err fetch_err, ack_err;
-    const char *ack_message;      /* the message for ack_err: a static string, or NULL */
-    struct share_records records; /* the delivered records, if it has pieces; the caller must drop them */
-    int64_t locks_end;            /* when the records' locks expire, on the loop's clock */
+    const char *ack_message; /* the message for ack_err: a static string, or NULL */
+    /* The delivered records, if records.pieces isn't empty; the caller must call share_records_drop(). */
+    struct share_records records;
+    int64_t locks_end; /* when the records' locks expire, on the loop's clock */
 
     /* private */
     struct share_operation *operation;
     struct share_partition *partition;
     struct list in_operation, in_queue, in_round;
-    /* The number of the first round of calls to the share coordinator that began after the ticket was
-     * taken. */
+    /* The number of the partition's first exchange with the share coordinator that began after
+     * share_ticket_take(). */
     uint64_t round;
 };
 
 struct share_operation {
-    /* The caller sets the next four fields, and zeroes the rest. */
-    /* The session and the limits of the fetch, which are the same for all tickets. */
+    /* The caller sets `terms`, `user`, `is_abandoned` and `client`, and zeroes the other fields. */
+    /* The share session and the limits of the fetch, which are the same for all partitions. */
     struct acquisition terms;
     struct account *user;            /* the account of the member's user */
     const atomic_bool *is_abandoned; /* becomes true when no response can reach the member any more */
@@ -59,15 +61,18 @@ struct share_operation {
 
 void share_operation_begin(struct share_operation *v, struct serving_loop *owner, struct slice group_id);
 void share_ticket_take(struct share_operation *v, struct share_ticket *t, const struct partition_id *id);
-/* Waits for records. The message `wake` is returned when a ticket of the operation is offered records or has
- * failed. It isn't returned after share_operation_settle(). Only one wait may be in progress at a time. */
+/* Makes a ShareFetch wait for records in its partitions on this event loop. Completes the call `wake`
+ * (base/call.h) when one of the partitions offers records to the fetch, or has failed. `wake` isn't completed
+ * after share_operation_settle(). Only one wait may be in progress at a time. */
 void share_operation_wait(struct share_operation *v, struct msg *wake);
-/* Acquires the records that are offered to the operation's tickets. With is_last_try, a ticket takes records
- * even if other tickets have waited longer. Returns true if a ticket's fetch has failed. */
+/* Acquires records for a ShareFetch, within `budget`, from each of its partitions on this event loop at which
+ * this fetch has waited longest. With is_last_try, the fetch takes records even where other fetches have
+ * waited longer. Returns true if the fetch has failed for some partition. */
 bool share_operation_acquire(struct share_operation *v, struct share_budget *budget, bool is_last_try);
-/* Stops waiting for records: the operation's tickets leave their queues. The message `call` is returned when
- * the share coordinator has answered, and the acquired records are in the page cache. */
+/* Ends the request's wait for records: the request leaves the queues of its partitions. Completes `call`
+ * (base/call.h) when the share coordinator has answered for those partitions, and the acquired records are in
+ * the page cache. */
 void share_operation_settle(struct share_operation *v, struct msg *call);
-/* Starts the locks of the acquired records, and gives the tickets their results. Call it when nothing else
- * can delay the response. */
+/* Starts the locks of the records that the request has acquired, and puts each partition's results into its
+ * struct share_ticket. Call it when nothing else can delay the response. */
 void share_operation_end(struct share_operation *v);

@@ -16,9 +16,11 @@ struct share_budget {
     int64_t records, bytes;
     struct held_files *files;
     int64_t min_bytes; /* take nothing from a partition that has fewer bytes than this */
-    /* Limits how long the loop is kept busy; set it to SHARE_WORK_MAX in each callback of the loop. */
+    /* How much work the fetch may still do before the event loop must serve others. Set it to SHARE_WORK_MAX
+     * in each callback of the loop. */
     int work;
-    /* The fetch has taken a batch; its first batch is taken even if that exceeds `bytes`. */
+    /* True once the fetch has taken a batch. A fetch takes its first batch even if that batch is larger than
+     * `bytes`. */
     bool is_used;
 };
 enum { SHARE_WORK_MAX = 4096 };

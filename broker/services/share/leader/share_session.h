@@ -28,9 +28,10 @@ struct share_session_call {
     struct msg call;
     struct slice group_id, member_id;
     int32_t epoch;
-    /* The request is a fetch: it changes the session's partitions, and needs their list. */
+    /* True for a ShareFetch, which changes the session's partitions and needs their list. */
     bool fetches;
-    struct partition_ids added, forgotten; /* `added` has no duplicates */
+    /* The partitions that the request adds to and removes from the session; `added` has no duplicates. */
+    struct partition_ids added, forgotten;
 
     /* The results. `err` may be E_SHARE_SESSION_NOT_FOUND, E_INVALID_SHARE_SESSION_EPOCH or
      * E_SHARE_SESSION_LIMIT_REACHED. */

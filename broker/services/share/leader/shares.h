@@ -8,7 +8,8 @@
 #include "broker/services/share/leader/share_counts.h"
 
 struct shares *shares_new(struct serving_loop *owner);
-/* Call it after the requests of all loops have ended. */
+/* Unloads the state of all share groups on this event loop. Completes `call` (base/call.h) when the work in
+ * progress has ended. Call it after the requests of all event loops have ended. */
 void shares_stop(struct shares *all, struct msg *call);
 void shares_drop(struct shares *all);
 

@@ -65,7 +65,9 @@ struct share_partition {
     struct shares *all;
     struct account *user; /* the user whose fetch has loaded this share partition */
     struct heap *heap;    /* counts in the account of `user` */
-    int refs;             /* references from the map, each ticket, the watch and the job */
+    /* References from shares.partitions, from each request's share_ticket, from the watch on the log, and
+     * from the job in the thread pool. */
+    int refs;
     enum share_phase phase;
     enum err err;         /* why the share partition was unloaded */
     int32_t leader_epoch; /* -1 if not known yet */
@@ -83,8 +85,11 @@ struct share_partition {
     /* A "round" is one exchange with the share coordinator: a read of the stored state, a write, or both.
      * Only one round runs at a time. */
     uint64_t rounds_begun, rounds_ended;
-    struct list awaiting_round; /* tickets that wait for a round to end (struct share_ticket.in_round) */
-    /* The next round must first read the stored state, and compare it with the state in memory. */
+    /* The requests that wait for an exchange with the share coordinator to end; linked by
+     * share_ticket.in_round. */
+    struct list awaiting_round;
+    /* The next exchange with the share coordinator must first read the stored state, and compare that state
+     * with the state in memory. */
     bool must_compare;
     int64_t round_ended_ms;
     int32_t state_epoch;
@@ -121,16 +126,19 @@ void group_settings_close(struct shares *all, struct group_settings *g);
 struct share_partition *share_partition_open(struct shares *all, struct group_settings *g,
                                              const struct partition_id *id, struct account *user);
 void share_partition_unref(struct share_partition *sp);
-/* Removes the share partition from the loop's map, and drops the map's reference. */
+/* Removes the share partition (one share group's state of one partition) from the event loop's map, and drops
+ * the map's reference. */
 void share_partition_unload(struct share_partition *sp, enum err why);
-/* Starts whatever work is due for the share partition. Call it after each event that concerns the share
- * partition. This function may unload the share partition. */
+/* Starts whatever work is due for the share partition (one share group's state of one partition), such as a
+ * write to the share coordinator. Call it after each event that concerns the share partition. This function
+ * may unload the share partition. */
 void share_partition_advance(struct share_partition *sp);
-/* Puts fetches that found too few records back into the queue. Call it when records may have become
- * available. */
+/* Puts the fetches that found too few records in this partition back into the queue of waiting fetches. Call
+ * it when records may have become available. */
 void share_partition_requeue(struct share_partition *sp);
 void share_partition_acquire(struct share_partition *sp, struct share_ticket *t, struct share_budget *budget);
-/* Starts the locks of the ticket's records, as in_flight_deliver() does. */
+/* Starts the acquisition locks of the records that a fetch has reserved in t->records, and sets t->locks_end.
+ * Returns false if the records have been released meanwhile. */
 bool share_partition_deliver(struct share_partition *sp, struct share_ticket *t);
 /* Releases the records that the share session `holder` has acquired, in those of the partitions `ids` that
  * are loaded on this loop. */
@@ -140,6 +148,6 @@ void share_partitions_release(struct shares *all, struct slice group_id, uint64_
 /* share_operation.c */
 void share_ticket_wake(struct share_ticket *t);
 void share_ticket_fail_fetch(struct share_ticket *t, enum err err);
-/* Tells the ticket that the exchange with the share coordinator for which it waits has ended, or will never
- * end. */
+/* Ends a request's wait for the share coordinator in one partition; `t` is the request's work on that
+ * partition. Call it when the exchange with the share coordinator has ended, or will never end. */
 void share_ticket_round_ended(struct share_ticket *t);

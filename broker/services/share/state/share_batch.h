@@ -29,8 +29,9 @@ struct share_batches {
  * MB. */
 enum { SHARE_BATCHES_MAX = 32768 };
 
-/* Returns a special batch for a partition whose log has lost its end. If that is the only batch of a write,
- * the share coordinator forgets the state of all offsets from `log_end` on. */
+/* Returns a special batch that asks the share coordinator to forget the delivery state of all offsets from
+ * `log_end` on. The batch has that effect if it is the only batch of a write. It is for a partition whose log
+ * has lost its newest records. */
 struct share_batch share_batch_truncation(int64_t log_end);
 bool share_batch_is_truncation(const struct share_batch *b);
 

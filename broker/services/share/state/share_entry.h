@@ -19,10 +19,10 @@ struct share_entry {
     int32_t delivery_complete_count;
     int64_t start_offset;
     struct share_batches batches;
-    /* Only stored records have the next three fields. */
+    /* Only stored records have create_timestamp, write_timestamp and snapshot_epoch. */
     int64_t create_timestamp, write_timestamp;
     int32_t snapshot_epoch;
-    /* Only responses have the next two fields. */
+    /* Only responses have error_code and error_message. */
     int16_t error_code;
     struct slice error_message;
 };
@@ -31,7 +31,7 @@ struct share_entries {
     VECTOR(struct share_entry);
 };
 
-/* These two functions copy the fields that an entry and a generated message struct have in common.
+/* Both functions copy the fields that a struct share_entry and a generated message struct have in common.
  * share_entry_read() copies into the entry, and share_entry_write() into the message. */
 void share_entry_read(struct share_entry *e, const struct proto_type *type, const void *from);
 void share_entry_write(const struct share_entry *e, const struct proto_type *type, void *to);

@@ -57,7 +57,7 @@ struct share_state_call {
     /* -1 means that no start offset is chosen yet, so that share.auto.offset.reset applies. In a WRITE, -1
      * leaves the start offset unchanged. */
     int64_t start_offset;
-    /* How many records from the start offset on are finished; -1 if unknown. */
+    /* How many records from the start offset on are acknowledged or archived; -1 if unknown. */
     int32_t delivery_complete_count;
     /* The delivery states. The batches that a READ returns are sorted, don't overlap, and lie at or after the
      * start offset. They are valid only during `done`. */
@@ -77,7 +77,7 @@ void share_state_call_cancel(struct share_state_call *c);
 /* Creates the queues and connections for one serving loop's calls to share coordinators. Each serving loop
  * has one such object. */
 struct share_state_calls *share_state_calls_new(struct serving_loop *owner);
-/* Makes all current and future calls to share coordinators fail. The message `call` is returned when the
- * connections have closed. */
+/* Makes all current and future calls from this event loop to share coordinators fail. Completes `call`
+ * (base/call.h) when the connections have closed. */
 void share_state_calls_stop(struct share_state_calls *all, struct msg *call);
 void share_state_calls_drop(struct share_state_calls *all); /* call it after the serving loop has stopped */

@@ -41,8 +41,11 @@ struct share_states_config {
 };
 
 enum share_states_task {
-    SHARE_TASK_PRUNE,          /* the caller must call share_states_prune() */
-    SHARE_TASK_END_CHECKPOINT, /* the caller must call share_states_end_checkpoint(), and flush the log */
+    /* Old records may be due for deletion: the caller must call share_states_prune(). */
+    SHARE_TASK_PRUNE,
+    /* Every state has a new snapshot record: the caller must call share_states_end_checkpoint(), and flush
+     * the log. */
+    SHARE_TASK_END_CHECKPOINT,
 };
 
 struct share_states *share_states_new(struct heap *heap, uint64_t seed,

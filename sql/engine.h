@@ -30,8 +30,8 @@ struct sql_catalog *sql_engine_catalog(struct sql_engine *engine);
 const char *sql_engine_export(struct sql_engine *engine, struct arena *a, struct slice text,
                               struct sql_output *output, struct sql_error *e);
 
-/* These two functions do what the statements SET and DEFINE do. A NULL `value` removes the setting or
- * variable. */
+/* sql_engine_set() changes a setting of the session, like the statement SET. sql_engine_define() sets a
+ * variable, like DEFINE. A NULL `value` removes the setting or variable. */
 bool sql_engine_set(struct sql_engine *engine, const char *name, const char *value, struct sql_error *e);
 bool sql_engine_define(struct sql_engine *engine, const char *name, const char *value, struct sql_error *e);
 

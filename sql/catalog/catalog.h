@@ -33,7 +33,8 @@ struct sql_stored_queries {
     VECTOR(struct sql_stored_query);
 };
 struct sql_catalog_image {
-    int64_t version;    /* rises with each change that is stored in the catalog's topic */
+    /* The catalog's version, which rises with each change that is stored in the catalog's topic. */
+    int64_t version;
     int64_t unreadable; /* the number of changes that this release of weir couldn't read, and has skipped */
     VECTOR(struct sql_stored_source) sources;
     struct sql_stored_queries queries; /* the oldest query comes first, and private queries come last */
@@ -43,16 +44,19 @@ struct sql_catalog_image {
 bool sql_check_service_id(const char *service_id, struct sql_error *e);
 
 struct sql_catalog;
-/* Creates the catalog object, without sending a request. The catalog's topic is created by the first
- * change. */
+/* Creates this process's handle of the catalog (the topic that stores the declared streams, tables and
+ * queries), without sending a request. The topic itself is created when the first change is committed. */
 struct sql_catalog *sql_catalog_new(struct heap *heap, struct sql_cluster *cluster, const char *service_id);
 void sql_catalog_drop(struct sql_catalog *c); /* `c` may be NULL */
-/* Updates the image by reading the catalog's topic up to its end. */
+/* Reads the catalog's topic up to its end, and so updates this process's copy of the declared streams,
+ * tables, types and queries. */
 bool sql_catalog_refresh(struct sql_catalog *c, struct sql_error *e);
 const struct sql_catalog_image *sql_catalog_image(const struct sql_catalog *c);
 const char *sql_catalog_topic(const struct sql_catalog *c);
 
-/* These three functions look up an entry of the image, and return NULL if there is no such entry. */
+/* sql_catalog_find_source(), sql_catalog_find_type() and sql_catalog_find_query() look up a declared stream
+ * or table, a type, or a persistent query. They search the catalog as far as this process has read it, and
+ * return NULL if there is no such entry. */
 const struct sql_stored_source *sql_catalog_find_source(const struct sql_catalog *c, const char *name);
 const struct sql_stored_type *sql_catalog_find_type(const struct sql_catalog *c, const char *name);
 const struct sql_stored_query *sql_catalog_find_query(const struct sql_catalog *c, const char *id);
@@ -60,7 +64,8 @@ const struct sql_stored_query *sql_catalog_find_query(const struct sql_catalog *
 /* How much of the catalog one user's streams, tables, types and queries take up. */
 struct sql_catalog_share {
     size_t memory;
-    int inputs; /* the number of inputs of all the user's queries together */
+    /* The number of streams and tables that the user's persistent queries read, summed over these queries. */
+    int inputs;
 };
 struct sql_catalog_share sql_catalog_share_of(const struct sql_catalog *c, const char *creator);
 
@@ -76,8 +81,8 @@ struct sql_edit {
         SQL_EDIT_KINDS
     } kind;
     const char *name;
-    /* The new meaning of `name`, in the field that belongs to `kind`. NULL removes the name from the
-     * catalog. */
+    /* The definition to store under `name`. Only the one of these three fields that matches `kind` is used.
+     * If that field is NULL, the edit removes `name` from the catalog. */
     const struct sql_source *source;
     const struct sql_type *type;
     const struct sql_definition *definition;
@@ -90,9 +95,11 @@ struct sql_edits {
 
 enum sql_commit {
     SQL_COMMIT_DONE,
-    /* Another change came first, and is now in the image; the caller must decide its edits again. */
+    /* Nothing has changed, because another process has changed the catalog first. That other change has now
+     * been read, and the caller must build its edits again. */
     SQL_COMMIT_CONFLICT,
-    /* After a retriable error or an interruption, the change may take effect nevertheless. */
+    /* The commit has failed. After a retriable error or an interruption, the change may take effect
+     * nevertheless. */
     SQL_COMMIT_FAILED,
 };
 /* Writes the edits to the catalog's topic as one change. The edits may point into the catalog's image. */

@@ -19,15 +19,16 @@ struct sql_client {
     struct http_call access;
     bool read_only;
     bool (*is_interrupted)(void);
-    /* ---- the client sets the rest ---- */
+    /* ---- the caller sets the fields above; the sql_client_…() functions set those below ---- */
     struct properties settings, variables;
-    /* Whether the last run was ended in the normal way; see sql_engine_stopped_normally(). */
+    /* The last sql_client_run() was interrupted, but that was its normal end, as for a push query that is
+     * stopped with Ctrl-C. See sql_engine_stopped_normally(). */
     bool stopped_normally;
 };
 void sql_client_drop(struct sql_client *client);
 
-/* These two functions run statements and define a variable, as sql_engine_run() and sql_engine_define() do,
- * but for a remote server. */
+/* sql_client_run() runs the statements of `text` on the remote SQL server, in order, and stops at the first
+ * error. sql_client_define() sets a variable for later statements, as DEFINE does. */
 bool sql_client_run(struct sql_client *client, struct slice text, struct sql_output *output,
                     struct sql_error *e);
 bool sql_client_define(struct sql_client *client, const char *name, const char *value, struct sql_error *e);

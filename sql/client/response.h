@@ -8,7 +8,8 @@
 struct sql_response {
     struct arena *arena; /* memory that lasts as long as the statement */
     struct slice text;   /* the statement, as the user wrote it */
-    /* NULL if the client couldn't parse the statement, and leaves that to the server. */
+    /* The parsed statement. NULL if the client couldn't parse the text, and leaves the parsing to the
+     * server. */
     const struct sql_statement *statement;
     bool is_continuous;
     struct sql_output *output;
@@ -21,19 +22,20 @@ struct sql_response {
     size_t searched;    /* how many bytes at the start of the body are already known to have no line break */
 };
 
-/* Reads the complete lines of a response from /query, and removes those lines from `body`. `is_complete` says
- * that no more bytes will arrive. */
+/* Parses the complete lines that have arrived of a response from the endpoint /query, passes their rows to
+ * r->output, and removes those lines from `body`. `is_complete` says that no more bytes will arrive. */
 void sql_response_read_rows(struct sql_response *r, struct bytes *body, bool is_complete);
-/* Reads the whole body of a response from /ksql. */
+/* Parses the whole body of a response from the endpoint /ksql, and passes the results to r->output. */
 void sql_response_read_entities(struct sql_response *r, struct slice body);
 /* Fails the statement with the message in the server's JSON `error`. `error` may be NULL, or JSON of an
  * unexpected form. */
 void sql_response_read_error(struct sql_response *r, const struct doc *error);
-void sql_response_end(struct sql_response *r); /* ends the result, if one has begun */
+/* Calls the `end` callback of r->output, if a result has begun. */
+void sql_response_end(struct sql_response *r);
 
 /* ---- for the code that reads responses ---- */
 
-/* Returns NULL if the text isn't valid JSON. */
+/* Parses JSON from the server into the arena. Returns NULL if the text isn't valid JSON. */
 const struct doc *sql_response_parse(struct arena *a, struct slice json);
 void sql_response_begin(struct sql_response *r, struct sql_result result);
 /* Fails the statement because the response doesn't follow ksqlDB's REST API. */

@@ -24,7 +24,8 @@ uint64_t sql_cluster_random(struct sql_cluster *c);
  * thread may call this function, and the call is cheap. Ctrl-C doesn't interrupt a fork. Close the fork
  * before `c`. */
 struct sql_cluster *sql_cluster_fork(struct sql_cluster *c);
-void sql_cluster_close_fork(struct sql_cluster *fork); /* `fork` may be NULL */
+/* Frees a handle from sql_cluster_fork(). `fork` may be NULL. */
+void sql_cluster_close_fork(struct sql_cluster *fork);
 /* With `is_interrupted`, wakes the handle's thread and makes its blocking calls fail. With false, lets the
  * handle work again. Any thread may call this function. */
 void sql_cluster_set_interrupted(struct sql_cluster *c, bool is_interrupted);
@@ -68,7 +69,7 @@ struct sql_topics {
 /* Lists the topics that the user may see, sorted by name. */
 bool sql_cluster_list_topics(struct sql_cluster *c, struct arena *a, struct sql_topics *out,
                              struct sql_error *e);
-/* Sets *partitions to 0 if there is no such topic. */
+/* Sets *partitions to the topic's number of partitions, or to 0 if there is no such topic. */
 bool sql_cluster_count_partitions(struct sql_cluster *c, const char *topic, int32_t *partitions,
                                   struct sql_error *e);
 struct sql_topic_id {
@@ -84,10 +85,14 @@ struct sql_topic_id {
 enum sql_brokers { SQL_ANY_BROKER, SQL_ALL_BROKERS };
 bool sql_cluster_find_topic_id(struct sql_cluster *c, const char *topic, enum sql_brokers asked,
                                struct sql_topic_id *id, struct sql_error *e);
-/* Each request may go to another broker, which may not know a new topic yet. This call waits until the brokers agree on the topic. A broker
- * that is down only delays the call. The call ends the limit of sql_cluster_limit_waiting(). */
+/* Waits until all live brokers agree on whether the topic exists, and on its id. That matters for a new
+ * topic, because each request may go to another broker, which may not know the topic yet. A broker that is
+ * down delays the call, but doesn't fail it. As a side effect, the call cancels any time limit that
+ * sql_cluster_limit_waiting() has set. */
 bool sql_cluster_await_brokers(struct sql_cluster *c, const char *topic, struct sql_error *e);
-/* For a topic that should exist: if the first broker doesn't know the topic, it awaits the brokers, and counts again. */
+/* Sets *partitions to the number of partitions of a topic that the caller expects to exist. If the broker
+ * that is asked doesn't know the topic, the function waits until all brokers agree, and asks again.
+ * *partitions is 0 if the topic is still unknown then. */
 bool sql_cluster_count_needed_partitions(struct sql_cluster *c, const char *topic, int32_t *partitions,
                                          struct sql_error *e);
 /* Creates a topic. Also succeeds if the topic exists already. If `topic->replicas` is -1, the cluster's
@@ -112,9 +117,9 @@ bool sql_cluster_may_expire_tombstones(struct sql_cluster *c, struct arena *a, c
                                        int64_t age_ms, bool *may_expire, struct sql_error *e);
 
 enum { SQL_LAST_STABLE = -1, SQL_LOG_START = -2 };
-/* Finds one offset in each partition. `time_ms` is SQL_LAST_STABLE, SQL_LOG_START or a timestamp. For a
- * timestamp, the result is the offset of the first record at or after that time, or -1 if there is no such
- * record. */
+/* Looks up one offset in each of the topic's `partitions`, and stores it in offsets[partition]. `time_ms`
+ * says which offset: SQL_LAST_STABLE, SQL_LOG_START or a timestamp. For a timestamp, the result is the offset
+ * of the first record at or after that time, or -1 if there is no such record. */
 bool sql_cluster_find_offsets(struct sql_cluster *c, const char *topic, int32_t partitions, int64_t time_ms,
                               int64_t *offsets, struct sql_error *e);
 /* One offset for each partition of a topic, and the sum of these offsets. sql_cluster_list_offsets() finds
@@ -156,8 +161,9 @@ bool sql_cluster_has_all_offsets(struct sql_cluster *c, const char *topic, struc
 
 enum sql_read {
     SQL_READ_RECORD,
-    /* A range with SQL_NO_END has no more records for now; only the record's `partition` and `offset` (the
-     * next one to read) are set. */
+    /* The reader has reached the current end of a partition that it follows without an end offset
+     * (SQL_NO_END). No record is returned: only the record's `partition` and `offset` (the next offset to
+     * read) are set. */
     SQL_READ_CAUGHT_UP,
     SQL_READ_WAIT,   /* nothing has arrived yet: call sql_cluster_wait() */
     SQL_READ_END,    /* all ranges have been read */
@@ -181,10 +187,10 @@ enum sql_read sql_read_record(struct sql_cluster *c, struct sql_reader *reader, 
 /* Pauses or resumes the reading of one partition, whose range must have no end. Records that were prefetched
  * are fetched again later. */
 void sql_reader_set_paused(struct sql_reader *r, int32_t partition, bool is_paused);
-void sql_reader_close(struct sql_reader *r); /* `r` may be NULL */
+void sql_reader_close(struct sql_reader *r); /* Frees the reader. `r` may be NULL. */
 /* Waits until something may have arrived for a reader that has returned SQL_READ_WAIT, or for at most `wait_ms`. */
 void sql_cluster_wait(struct sql_cluster *c, int wait_ms);
-/* Returns false if the sleep was interrupted. */
+/* Sleeps until the monotonic clock shows `monotonic_ms`. Returns false if the sleep was interrupted. */
 bool sql_cluster_sleep_until(struct sql_cluster *c, int64_t monotonic_ms);
 
 /* ---- writing ---- */
@@ -227,9 +233,11 @@ void sql_writer_close(struct sql_writer *w); /* Aborts an open transaction. `w` 
 struct sql_membership;
 struct sql_membership *sql_group_join(struct sql_cluster *c, const char *group, const char *topic,
                                       const char *name, struct sql_error *e);
-/* Keeps the membership alive, and must be called every second. After an error, call sql_group_leave(). */
+/* Keeps this process a member of its consumer group, and must be called every second. After an error, call
+ * sql_group_leave(). */
 bool sql_group_stay(struct sql_membership *m, struct sql_error *e);
-void sql_group_leave(struct sql_membership *m); /* `m` may be NULL */
+/* Leaves the consumer group, and frees the membership. `m` may be NULL. */
+void sql_group_leave(struct sql_membership *m);
 
 struct sql_members {
     VECTOR(const char *);

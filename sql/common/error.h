@@ -12,7 +12,8 @@ struct sql_error {
     bool is_denied;   /* the user lacks a permission */
 };
 
-/* These three functions overwrite `e` with a new error, and always return false. */
+/* sql_fail(), sql_fail_at() and sql_fail_interrupted() overwrite `e` with a new error. They always return
+ * false, so that a caller can write `return sql_fail(…)`. */
 bool sql_fail(struct sql_error *e, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 bool sql_fail_at(struct sql_error *e, struct slice place, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));

@@ -15,7 +15,8 @@ struct sql_schema {
     const struct schema *parsed; /* NULL if the registry has no such id or subject */
     bool has_rules;
 };
-/* These two functions look up a schema by its id or its GUID, and cache the result. */
+/* sql_registry_by_id() and sql_registry_by_guid() look up a schema in the schema registry, and cache the
+ * result. */
 bool sql_registry_by_id(struct sql_cluster *c, int32_t id, struct sql_schema *out, struct sql_error *e);
 bool sql_registry_by_guid(struct sql_cluster *c, struct uuid guid, struct sql_schema *out,
                           struct sql_error *e);

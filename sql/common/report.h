@@ -16,7 +16,7 @@ enum sql_query_state {
     SQL_QUERY_ERROR,
     SQL_QUERY_STATES
 };
-const char *sql_query_state_name(enum sql_query_state state); /* in upper case */
+const char *sql_query_state_name(enum sql_query_state state); /* Returns the state's name in upper case. */
 
 /* The counters of a query, since the query was created. */
 struct sql_counts {
@@ -28,7 +28,8 @@ struct sql_counts {
 };
 
 struct sql_report {
-    /* The topic that stores the query's state; this name is also the key of the report's record. */
+    /* The topic that stores the query's state. This topic's name is also the key of the Kafka record that
+     * holds the report. */
     const char *state_topic;
     const char *id;
     /* The server that runs the query; NULL if no server does, as with `weir sql --file`. */
@@ -41,7 +42,8 @@ struct sql_report {
     /* The query's last error, even if the query is running again; NULL if there was none. */
     const char *error;
     int64_t error_ms;
-    /* Describes the lost input that a user has told the query to skip; NULL if there is none. */
+    /* A text about the input records that were lost before the query read them, and that a user has told the
+     * query to skip (RESUME … ACCEPT GAP). NULL if there are none. */
     const char *accepted_gaps;
     VECTOR(struct sql_report_input {
         const char *topic;

@@ -9,7 +9,9 @@
 /* ---- evaluation ---- */
 
 enum {
-    SQL_WORK_MAX = 1 << 30, /* the most work that one evaluation may do; looking at one byte costs 1 */
+    /* The limit on the estimated CPU cost of evaluating one expression for one row. Looking at one byte costs
+     * 1. */
+    SQL_WORK_MAX = 1 << 30,
     SQL_NODE_WORK = 32,
 };
 
@@ -19,16 +21,21 @@ struct sql_evaluation {
     struct sql_error *e;
     size_t work;
     bool has_reported, has_compared_null;
-    /* The rule of ksqlDB that this evaluation ignores, following standard SQL instead. */
+    /* One of ksqlDB's deviations from standard SQL that this evaluation turns off, to find out what standard
+     * SQL would give. SQL_KSQL_NONE in a normal evaluation. */
     enum sql_ksql_rule waived;
 };
 
 typedef bool sql_evaluator(const struct sql_expression *x, struct sql_evaluation *run, struct sql_value *out);
 
 struct sql_expression {
-    /* If NULL, the result is `*value`, or the row's value at `slot` if `value` is NULL too. */
+    /* The function that computes this node's value. NULL if there is nothing to compute. The node is then a
+     * constant or a lambda's parameter, whose current value is in `*value`. Or, if `value` is NULL too, the
+     * node just reads the input row's value at index `slot`, as for a column. */
     sql_evaluator *evaluate;
-    const struct sql_value *value; /* a constant, or a lambda's parameter */
+    /* Points to the value of a constant, or to the current value of a lambda's parameter; NULL for other
+     * nodes. */
+    const struct sql_value *value;
     int slot;
     bool is_constant;
     bool is_conversion; /* the node is an implicit cast, which the user didn't write */
@@ -58,7 +65,8 @@ static inline bool sql_compute(const struct sql_expression *x, struct sql_evalua
     return true;
 }
 
-/* Adds `work` to the evaluation's cost. Fails if the evaluation has used up its time or its memory. */
+/* Adds `work`, an estimate of CPU time, to the cost of the current evaluation. Fails if the evaluation has
+ * exceeded its limit on that cost or on memory. */
 bool sql_spend(const struct sql_expression *x, struct sql_evaluation *run, size_t work);
 
 /* Evaluates operand `i` into x->values[i], and adds the size of that value to the evaluation's cost. */
@@ -76,16 +84,17 @@ static inline bool sql_compute_operands(const struct sql_expression *x, struct s
     return true;
 }
 
-/* Sets the result, and returns true. */
+/* Sets *out to `value`, and returns true, so that an evaluator can end with `return sql_give(…)`. */
 static inline bool sql_give(struct sql_value *out, struct sql_value value)
 {
     *out = value;
     return true;
 }
 
-/* Call it after a part of an expression has failed. If the query's context has a `report` callback, reports
- * the error, sets *out to SQL's NULL, and returns true. Returns false if there is no such callback, or if the
- * evaluation is out of time or memory. */
+/* Lets an evaluation continue after a part of the expression has failed, by using SQL's NULL for that part,
+ * as ksqlDB does. Passes the evaluation's first error to the context's `report` callback, sets *out to NULL,
+ * and returns true. Returns false, so that the whole evaluation fails, if the context has no such callback,
+ * or if the evaluation is out of time or memory. */
 bool sql_recover(struct sql_evaluation *run, struct sql_value *out);
 bool sql_spend_on_value(const struct sql_expression *x, struct sql_evaluation *run, size_t size);
 /* Builds an ARRAY, MAP or STRUCT of x's type from `n` items. */
@@ -109,8 +118,9 @@ struct sql_compiler {
     struct sql_error *e;
     /* The parameters of the lambdas that enclose the node being compiled. */
     const struct sql_parameter *parameters;
-    /* The column at the start of the latest path, such as `a` in a->b[1]->c, if that path doesn't end in a
-     * STRUCT. The query takes only a single field of that column, and not the whole column. */
+    /* The column at the start of the path that was compiled last, such as `a` in a->b[1]->c, if that path
+     * doesn't end in a STRUCT. The query needs only one field of that column, so this mention doesn't count
+     * as a use of the whole column (struct sql_demand). */
     const struct sql_node *picked;
     size_t n_nodes; /* the number of nodes that are compiled so far */
 };
@@ -145,13 +155,14 @@ bool sql_require(struct sql_compiler *c, const struct sql_expression **x, enum s
 /* Converts *x to `type`, like sql_convert(), but fails unless *x widens to the type or is a literal that
  * converts to it. */
 bool sql_assign(struct sql_compiler *c, const struct sql_expression **x, const struct sql_type *type);
-/* Returns the common type of x and y, as sql_type_common() does. Returns NULL once the query has spent too
- * much time on finding common types. */
+/* Returns the narrowest type to which both x and y convert without a CAST. Returns NULL if there is no such
+ * type, or once compiling the query has spent too much time on finding such common types. */
 const struct sql_type *sql_unite(struct sql_compiler *c, const struct sql_type *x, const struct sql_type *y);
 /* Fails if the query has spent too much time on finding common types. */
 bool sql_check_typing_work(struct sql_compiler *c, struct slice place);
-/* Returns the common type of `type` and x, like sql_unite(). But the literals in x adapt to `type`: '1' may
- * become a number, and 1 a STRING. */
+/* Returns a type that can hold both the values of `type` and the value of the expression x, or NULL if there
+ * is none. Unlike with sql_unite(), the literals in x adapt to `type`: '1' may become a number, and 1 a
+ * STRING. */
 const struct sql_type *sql_widen(struct sql_compiler *c, const struct sql_type *type,
                                  const struct sql_expression *x);
 /* Fails with a message that says that x is incompatible with `type`, and what the user can do. */

@@ -11,8 +11,9 @@
 #include "sql/functions/function.h"
 #include "sql/syntax/tree.h"
 
-/* Records whether a query uses a column as a whole. A record may have fields that the source's inferred
- * columns lack. Such a field is missing from the query's result only if one of these flags is set. */
+/* Says whether a query needs all fields of a column, or only the fields that it names. That matters if the
+ * columns were inferred, because a later record may have a field that they lack. Such a field counts as
+ * missing from the query's result only if one of these flags is set. */
 struct sql_demand {
     bool is_in_star; /* the column is selected by a star, so the query wants every field of the record */
     bool is_whole;   /* the query takes a STRUCT of the column as a whole, and not only single fields */
@@ -84,9 +85,10 @@ const struct sql_type *sql_expression_type(const struct sql_expression *x);
 /* Returns the expression's value if that is constant, and otherwise NULL. */
 const struct sql_value *sql_expression_constant(const struct sql_expression *x);
 struct slice sql_expression_place(const struct sql_expression *x);
-/* If the expression only reads one slot of the row, returns that slot, and otherwise -1. */
+/* If the expression only reads one value of the input row, returns that value's index in the row. Otherwise
+ * returns -1. */
 int sql_expression_as_slot(const struct sql_expression *x);
-/* Sets is_used[slot] for each slot of the row that the expression reads. */
+/* Sets is_used[i] to true for each index i of the input row that the expression reads. */
 void sql_expression_mark_slots(const struct sql_expression *x, bool *is_used);
 /* Returns true if evaluating the expression twice on the same row may give different values. */
 bool sql_expression_is_volatile(const struct sql_expression *x);
@@ -96,7 +98,7 @@ const struct sql_expression *sql_expression_operand(const struct sql_expression 
 
 bool sql_evaluate(const struct sql_expression *x, const struct sql_value *row, struct sql_value *out,
                   struct sql_error *e);
-/* Returns the value that the expression would have if it followed standard SQL in place of ksqlDB's `rule`.
- * Reports no errors: a failed evaluation gives SQL's NULL. */
+/* Evaluates the expression on `row` with `rule`, one of ksqlDB's deviations from standard SQL, turned off. So
+ * the result is what standard SQL would give. Reports no errors: a failed evaluation gives SQL's NULL. */
 struct sql_value sql_evaluate_without(enum sql_ksql_rule rule, const struct sql_expression *x,
                                       const struct sql_value *row);

@@ -25,12 +25,14 @@
 enum {
     /* Each cache may use this much memory, even if the process's limit is reached. */
     SQL_CACHE_BYTES_MIN = 256 << 10,
-    /* The number of key spaces; a key's first byte, a lower-case letter, names its space. */
+    /* The number of kinds of rows ("spaces") in a query's state. A key's first byte, a lower-case letter,
+     * says of which kind the row is. */
     SQL_SPACES = 'z' - 'a' + 1,
 };
 
-/* These two functions set the memory limit for all caches of the process together, and return their total
- * use. Any thread may call them. At first there is no limit. */
+/* sql_caches_set_limit() sets the memory limit for the state caches of all queries in the process together.
+ * At first there is no limit. sql_caches_used() returns the bytes that these caches use. Any thread may call
+ * both functions. */
 void sql_caches_set_limit(size_t bytes);
 size_t sql_caches_used(void);
 
@@ -40,9 +42,9 @@ struct sql_entry {
     uint32_t len; /* the length of `value`; 0 means that no row with this key exists */
     uint32_t key_len, hash;
     bool is_unsent : 1, is_unwritten : 1;
-    /* For a row whose change isn't sent yet: deleting the row must send a tombstone, because the state topic
-     * has the row, or the SQLite file once had it. Replaying the topic must bring any such older file up to
-     * date. */
+    /* Only for a row whose latest change isn't sent to the query's state topic yet: if the row is deleted, a
+     * tombstone must be sent to that topic. That is so if the topic has the row, or if the local SQLite file
+     * once had it, because replaying the topic must bring an older copy of that file up to date. */
     bool needs_tombstone : 1;
     bool may_be_in_file : 1;
     /* sql_cache_defer() has queued this entry, and the cache's `finish` callback hasn't seen it yet. */
@@ -58,11 +60,13 @@ static inline struct slice sql_entry_key(const struct sql_entry *entry)
 
 struct sql_cached_space {
     bool is_complete;
-    /* `order` is built; a space whose rows are all in memory builds it at the first scan. */
+    /* The sorted index `order` exists. It is built at the first scan of this kind of rows, if all these rows
+     * are in memory. */
     bool has_order;
-    struct sql_key_order order; /* the space's entries that have a value, sorted by key */
+    struct sql_key_order order; /* the cached entries of this kind that have a value, sorted by key */
     struct sql_entries unwritten;
-    /* Roughly how many of the `unwritten` entries were deleted before they ever reached the file. */
+    /* Roughly how many entries in `unwritten` were created and deleted again without ever being written to
+     * the SQLite file. */
     int n_fleeting;
 };
 
@@ -70,8 +74,9 @@ struct sql_cache {
     /* Sends one changed row to the query's state topic. A null value means that the row is deleted. The
      * callback is NULL if the query has no state topic. */
     bool (*send)(struct sql_cache *c, struct slice key, struct slice value, struct sql_error *e);
-    /* Is called for each entry that sql_cache_defer() has queued. The callback may change only the bytes of
-     * that entry. */
+    /* Is called once for each entry that sql_cache_defer() has queued, at the latest before the row is
+     * stored. GROUP BY uses it to emit a group's result once after many updates. The callback may change only
+     * the bytes of that entry. */
     void (*finish)(void *user, struct sql_entry *entry);
     void *user;
 
@@ -97,7 +102,8 @@ struct sql_cache {
 /* Opens the cache on a database that already has the table `state`. Then call sql_cache_restore() any number
  * of times, then sql_cache_load(), and only then the other functions. */
 void sql_cache_open(struct sql_cache *c, sqlite3 *db, uint64_t seed);
-/* Applies a row that was read from the state topic. An empty value deletes the row. */
+/* Puts a row that was read from the query's state topic into the cache, while the query restores its state.
+ * An empty value deletes the row. */
 void sql_cache_restore(struct sql_cache *c, struct slice key, struct slice value);
 /* Reads the whole SQLite file to compute the checksum, and caches the rows that fit into free memory. Returns
  * false if the file can't be read, or has rows that weir can't have written. */
@@ -107,7 +113,8 @@ void sql_cache_close(struct sql_cache *c);
 /* Returns false, and fills `e` with the cache's first error, if the cache has failed. */
 bool sql_cache_check(const struct sql_cache *c, struct sql_error *e);
 
-/* Never returns NULL: for a missing key, the entry's `len` is 0. */
+/* Returns the cache's entry for the key, and reads the row from the SQLite file if necessary. Never returns
+ * NULL: if there is no row with this key, the entry's `len` is 0. */
 struct sql_entry *sql_cache_get(struct sql_cache *c, struct slice key);
 /* Sets the value of an entry's row. An empty value deletes the row. */
 void sql_cache_set(struct sql_cache *c, struct sql_entry *entry, struct slice value);
@@ -117,15 +124,17 @@ void sql_cache_put(struct sql_cache *c, struct slice key, struct slice value);
 bool sql_cache_next(struct sql_cache *c, struct bytes *cursor, size_t prefix, struct arena *a,
                     struct slice *value);
 
-/* Queues an entry that was just set for the cache's `finish` callback. The callback sees the entry once:
- * before the row is sent or written, or at the next sql_cache_release(). */
+/* Queues an entry whose value was just set, so that the cache's `finish` callback is called for the entry
+ * later, and only once however often the entry changes. That call comes before the row is sent to the state
+ * topic or written to the SQLite file, or at the next sql_cache_release(). */
 void sql_cache_defer(struct sql_cache *c, struct sql_entry *entry);
 void sql_cache_release(struct sql_cache *c);
 int sql_cache_count_pending(const struct sql_cache *c);
 
 bool sql_cache_has_unsent(const struct sql_cache *c);
-/* Sends the changed rows to the state topic. An idle query must call it too, so that its cache frees memory
- * for other queries. */
+/* Sends the rows that have changed since the last call to the query's state topic, through the `send`
+ * callback. An idle query must call this function too, because it also frees memory that other queries
+ * need. */
 void sql_cache_send(struct sql_cache *c);
 void sql_cache_write(struct sql_cache *c);
 size_t sql_cache_count_unwritten(const struct sql_cache *c);

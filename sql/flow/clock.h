@@ -23,7 +23,8 @@ struct sql_clock {
     int64_t closed_ms;
     int64_t newest_ms[2]; /* the newest timestamp on each side of a join */
 
-    struct sql_state *state; /* NULL if the query doesn't need this clock */
+    /* The query's state, in which the clock is stored; NULL if the query doesn't need this clock. */
+    struct sql_state *state;
     uint8_t key[SQL_PREFIX_BYTES];
     VECTOR(struct sql_partition_time) partitions;
     int64_t arrival_ms;
@@ -35,9 +36,13 @@ void sql_clock_load(struct sql_clock *c, struct sql_state *s, enum sql_space spa
  * that row is late. */
 int64_t sql_clock_observe(struct sql_clock *c, int32_t partition, int side, int64_t timestamp);
 
-/* These four functions do nothing for a clock on which sql_clock_load() wasn't called. */
+/* Makes the clock track at least this many partitions, so that windows also stay open for partitions that
+ * haven't had a row yet.
+ * This function, sql_clock_advance(), sql_clock_save() and sql_clock_drop() do nothing for a clock on which
+ * sql_clock_load() wasn't called. */
 void sql_clock_expect(struct sql_clock *c, int32_t partitions);
-/* Recomputes `closed_ms`, taking into account the partitions that have become idle. */
+/* Recomputes `closed_ms`, the stream time up to which windows are closed. A partition that has had no row for
+ * SQL_IDLE_MS counts as at most that far behind the wall clock. */
 void sql_clock_advance(struct sql_clock *c);
 void sql_clock_save(struct sql_clock *c);
 void sql_clock_drop(struct sql_clock *c);

@@ -14,8 +14,8 @@
 #include "sql/flow/steps.h"
 #include "sql/flow/work.h"
 
-/* The rows of one key space (state.h) whose keys begin with a timestamp, so that they can be expired in the
- * order of time. */
+/* The rows of one kind (state.h) in a query's state whose keys begin with a timestamp, so that the rows can
+ * be expired in the order of time. */
 struct sql_timeline {
     enum sql_space space;
     int join;
@@ -36,7 +36,7 @@ struct sql_flow {
     struct sql_work work;
     int32_t partition; /* the partition of the latest input row */
     int64_t sequence, saved_sequence;
-    int64_t fan_out; /* how many join matches and changes of windows the current input row has caused */
+    int64_t fan_out; /* How many join matches and window updates the current input row has caused so far. */
 
     struct sql_join_times joins[SQL_INPUTS_MAX];
     struct sql_clock clock; /* the stream time of GROUP BY's windows */
@@ -44,22 +44,22 @@ struct sql_flow {
 
     struct bytes key, value; /* scratch buffers, which any operator may overwrite */
     struct sql_value *result;
-    struct bytes terms, aggregate; /* only group.c uses these buffers, and all fields below */
+    struct bytes terms, aggregate; /* only group.c uses these two buffers, and all fields below */
     struct sql_value *arguments, *group_row;
     struct arena group_scratch;
-    struct bytes refusals; /* the indexes of the aggregates that have left out the latest row */
-    /* The range of timestamps of the rows whose changes are still to be emitted. */
+    struct bytes refusals; /* the indexes of the aggregates that couldn't include the latest input row */
+    /* The range of timestamps of the input rows whose GROUP BY results haven't been emitted yet. */
     int64_t pending_from_ms, pending_to_ms;
     int64_t pending_max;
 };
 
 /* flow.c */
-/* Passes a change to the left side of join number `join`. If there is no such join, the change goes on to
- * WHERE and the steps after it. */
+/* Passes a changed row to the next operator: to the left side of join number `join`, or to WHERE and the
+ * steps after it if the query has no join with that number. */
 void sql_flow_forward(struct sql_flow *f, int join, const struct sql_change *c);
-/* Computes the SELECT list for a change, and passes the result to the flow's output. */
+/* Computes the SELECT list for a changed row, and passes the result to the callback f->output->change. */
 void sql_flow_emit(struct sql_flow *f, const struct sql_change *c);
-bool sql_flow_goes_on(struct sql_flow *f); /* Returns false if the flow has failed or is interrupted. */
+bool sql_flow_goes_on(struct sql_flow *f); /* Returns false if the query has failed or is interrupted. */
 bool sql_flow_should_pause(struct sql_flow *f);
 void sql_flow_report(struct sql_flow *f, struct slice place, const char *problem);
 /* Returns a new row that is a copy of `from`. If `from` is NULL, all values of the new row are SQL's NULL. */
@@ -67,7 +67,10 @@ struct sql_value *sql_flow_new_row(struct sql_flow *f, const struct sql_value *f
 void sql_flow_pack_slots(struct bytes *out, const struct sql_slots *slots, const struct sql_value *row);
 /* Appends the change's window to `out`, as a part of a key in the state. */
 void sql_flow_pack_window(const struct sql_flow *f, struct bytes *out, const struct sql_change *c);
-/* When one of these three functions returns false, it has reported the problem to the flow's output. */
+/* sql_flow_evaluate() evaluates x on the row. sql_flow_check_size() checks that a row of this size may be
+ * stored in the query's state. sql_flow_check_time() checks that a timestamp is between 0 and SQL_TIME_MAX.
+ * After a failed evaluation or check, each calls f->output->problem and returns false. sql_flow_evaluate()
+ * also returns false, without that call, if the query has failed or is interrupted. */
 bool sql_flow_evaluate(struct sql_flow *f, const struct sql_expression *x, const struct sql_value *row,
                        struct sql_value *out);
 bool sql_flow_check_size(struct sql_flow *f, size_t stored_bytes);
@@ -77,12 +80,13 @@ bool sql_flow_holds(struct sql_flow *f, const struct sql_expression *condition, 
 
 void sql_timeline_put(struct sql_flow *f, struct sql_timeline *t, int64_t time, struct slice rest,
                       struct slice value);
-/* Queues a job of this kind to expire the timeline's rows that are older than `before`, if there may be
- * any. */
+/* Schedules the deletion of the timeline's rows whose timestamps are less than `before`, as a job (a loop
+ * that can pause; see work.h) of this kind. Does nothing if the timeline certainly has no such row. */
 void sql_timeline_expire(struct sql_flow *f, const struct sql_timeline *t, int64_t before,
                          enum sql_job_kind kind);
-/* For one step of a job that sql_timeline_expire() has queued: deletes the next expired row, and moves the
- * job's cursor to that row's key. *rest gets the part of the key after the timestamp. */
+/* Deletes the timeline's oldest row from the query's state if that row has expired, and otherwise returns
+ * false. `job` is the job that sql_timeline_expire() has queued, and its cursor moves to the row's key. *rest
+ * gets the part of the key after the timestamp, and *value gets the row's value. */
 bool sql_timeline_take(struct sql_flow *f, struct sql_timeline *t, struct sql_job *job, struct slice *rest,
                        struct slice *value);
 sql_step_fn sql_flow_step_clocks, sql_flow_step_table_functions;

@@ -15,8 +15,8 @@ struct sql_key_order {
 
 void sql_entries_sort(struct sql_entries *entries);
 
-/* These two functions add and remove an entry. An entry to add must not be in the index yet, and an entry to
- * remove must be in it. */
+/* sql_key_order_add() adds an entry to the sorted index, which must not have the entry yet.
+ * sql_key_order_remove() removes an entry, which must be in the index. */
 void sql_key_order_add(struct sql_key_order *o, struct heap *heap, struct sql_entry *entry);
 void sql_key_order_remove(struct sql_key_order *o, struct heap *heap, struct sql_entry *entry);
 /* Returns the first entry whose key is greater than `key`, or NULL. */

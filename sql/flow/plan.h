@@ -10,8 +10,8 @@ enum sql_purpose { SQL_FOR_CLIENT, SQL_FOR_TOPIC };
 
 struct sql_input {
     const struct sql_source *source;
-    /* For each slot of the source's row, whether the query reads it; the input's decoder takes this array and
-     * `demands`. */
+    /* For each column and pseudo column of this input, whether the query reads it. This array and `demands`
+     * are passed to the decoder of the input's records. */
     const bool *is_used;
     const struct sql_demand *demands;
 };

@@ -29,7 +29,7 @@ int sql_planner_add_slot(struct sql_planner *p, const struct sql_type *type);
 void sql_planner_add_key(struct sql_planner *p, int slot, const struct sql_type *type,
                          const struct sql_node *name);
 struct sql_slots sql_planner_key_slots(const struct sql_planner *p);
-/* Returns the slots of the row that the expression reads, in rising order. */
+/* Returns the slots (indexes into the query's row) that the expression reads, in rising order. */
 struct sql_slots sql_planner_slots_read(const struct sql_planner *p, const struct sql_expression *x);
 const struct sql_node *sql_planner_column(const struct sql_planner *p, const char *qualifier,
                                           const char *name);

@@ -12,32 +12,41 @@
 /* The kinds of rows in a query's state. Each comment says what follows the two-byte prefix in a row's key,
  * and what the row's value is. A *mark* is the single byte 1. Parts in brackets are optional. */
 enum sql_space {
-    /* No further key. Value: the number of rows that were aggregated or stored by time. */
+    /* A single row, whose key is only the prefix. Value: the number of input rows that were aggregated, or
+     * stored with their timestamps for a join. */
     SQL_SPACE_SEQUENCE = 'n',
-    SQL_SPACE_GROUP_CLOCK = 't', /* No further key. Value: the stream time of GROUP BY; see clock.c */
-    SQL_SPACE_JOIN_CLOCK = 'j',  /* No further key. Value: the stream time of a join; see clock.c */
-    /* Key: a table's key. Value: a mark, if the query's result has a row for that key. */
+    /* A single row, whose key is only the prefix. Value: the stream time of GROUP BY; see clock.c. */
+    SQL_SPACE_GROUP_CLOCK = 't',
+    /* One row for each join, whose key is only the prefix. Value: the join's stream time; see clock.c. */
+    SQL_SPACE_JOIN_CLOCK = 'j',
+    /* Says for which keys of an input table the query's result has a row. Key: the table's key. Value: the
+     * byte 1. */
     SQL_SPACE_SHOWN = 'k',
-    /* Key: [the window's start], the GROUP BY terms, [the session's end and start]. Value: see group.c. */
+    /* The aggregates of one GROUP BY group. Key: [the window's start], the GROUP BY terms, [the session's end
+     * and start]; parts in brackets are optional. Value: see group.c. */
     SQL_SPACE_GROUP = 'g',
-    SQL_SPACE_SESSION_END = 'e', /* Key: a session's end, and the session's whole key. Value: a mark */
-    /* Key: a table's key. Value: the GROUP BY terms and the arguments with which that key's row was
-     * aggregated. */
+    /* An index of session windows by their end. Key: a session's end, and the session's whole key. Value: the
+     * byte 1. */
+    SQL_SPACE_SESSION_END = 'e',
+    /* What each row of an input table has added to the aggregates, so that it can be removed again when the
+     * row changes. Key: the table's key. Value: the row's GROUP BY terms and the aggregates' arguments. */
     SQL_SPACE_CONTRIBUTION = 'c',
-    /* A join's left rows. Key: the row's key, [a stream's timestamp and sequence number]. Value: see
-     * join.c. */
+    /* The stored rows of a join's left side. Key: the row's key, and for a stream also its timestamp and
+     * sequence number. Value: see join.c. */
     SQL_SPACE_LEFT = 'l',
     SQL_SPACE_RIGHT = 'r', /* a join's right rows, in the form of SQL_SPACE_LEFT */
-    /* Key: the timestamp of a left stream's row, and that row's whole key. Value: a mark. */
+    /* An index by time of the stored rows of a join's left stream. Key: a row's timestamp, and that row's
+     * whole key. Value: the byte 1. */
     SQL_SPACE_LEFT_TIME = 'a',
     SQL_SPACE_RIGHT_TIME = 'b', /* as SQL_SPACE_LEFT_TIME, for the right stream */
-    /* Key: the last timestamp that a row's join partner could have, and the row's whole key. Value: a
-     * mark. */
+    /* The rows of a join that have no match yet. Key: the last timestamp that a matching row could have, and
+     * the row's whole key. Value: the byte 1. */
     SQL_SPACE_UNMATCHED = 'u',
-    /* Key: a value of the ON expression, and the whole key of a table's row with that value. Value: a
-     * mark. */
+    /* An index of a joined table's rows by their ON expression. Key: a value of that expression, and the
+     * whole key of a row with that value. Value: the byte 1. */
     SQL_SPACE_REFERENCE = 'f',
-    /* Key: the number of a piece of the stored unfinished work. Value: see work.c. */
+    /* The saved position of a query that has paused in the middle of a long loop (work.h), split into pieces.
+     * Key: the piece's number. Value: see work.c. */
     SQL_SPACE_WORK = 'w',
 };
 enum { SQL_PREFIX_BYTES = 2, SQL_NUMBER_BYTES = 8 };
@@ -99,9 +108,11 @@ static inline int64_t sql_state_take_number(struct sql_state *s, struct slice *r
 }
 
 struct slice sql_state_take_slice(struct sql_state *s, struct slice *rest);
-/* Takes a number, and fails the query unless 0 <= number < end. */
+/* Removes a number from the front of the stored bytes `rest`, and returns it. Unless 0 <= number < end, the
+ * query fails because its state is damaged. */
 int64_t sql_state_take_below(struct sql_state *s, struct slice *rest, int64_t end);
-/* Takes a timestamp, and checks that it is small enough for durations to be added without an overflow. */
+/* Removes a timestamp from the front of the stored bytes `rest`, and returns it. The query fails, because its
+ * state is damaged, unless durations can be added to the timestamp without an overflow. */
 int64_t sql_state_take_time(struct sql_state *s, struct slice *rest);
 struct sql_value sql_state_take_value(struct sql_state *s, struct slice *rest, const struct sql_type *type);
 

@@ -47,13 +47,14 @@ struct sql_join {
         bool is_outer;
         /* A matching row of the other side may be up to this much later than this side's row. */
         int64_t reach_ms;
-        /* The slots that the join stores of this side's rows, because later steps read them. */
+        /* The slots (indexes into the row) of this side's values that the join keeps in its state, because
+         * later steps read them. */
         struct sql_slots stored;
     } sides[SQL_SIDES];
     int key_slot;
     struct sql_slots left_key;
-    /* If a stream is joined with a table on something other than the table's key: the slots of that table's
-     * key. Otherwise empty. */
+    /* If a stream is joined with a table on something other than the table's key: the slots (indexes into the
+     * row) of that table's key columns. Otherwise empty. */
     struct sql_slots indexed_key;
     int64_t grace_ms;
     bool awaits_partner; /* an outer join emits a row without a match only after the grace period */
@@ -72,8 +73,9 @@ struct sql_steps {
     enum sql_window_kind input_window;
 
     VECTOR(struct sql_join) joins;
-    bool reads_table;           /* the rows that come out of the joins form a table, and not a stream */
-    struct sql_slots input_key; /* the slots of the key of the rows that come out of the joins */
+    bool reads_table; /* the rows that come out of the joins form a table, and not a stream */
+    /* The slots (indexes into the row) of the key columns of the rows that come out of the joins. */
+    struct sql_slots input_key;
     const struct sql_expression *where;
 
     struct sql_terms partition_by;

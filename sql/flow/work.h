@@ -13,15 +13,18 @@
 #include "sql/flow/state.h"
 #include "sql/formats/codec.h"
 
-enum { SQL_JOB_BYTES_MAX = 256 << 20 }; /* the limit on the values that one job computes and must store */
+/* The limit on the size of the values that one job (a loop that can pause) computes and must store. */
+enum { SQL_JOB_BYTES_MAX = 256 << 20 };
 
-/* The kinds of jobs. These numbers are stored in a query's state, so they must not change. */
+/* The kinds of jobs, which are the loops in which a query can pause. These numbers are stored in a query's
+ * state, so they must not change. */
 enum sql_job_kind {
     SQL_JOB_CLOCKS,
     SQL_JOB_CLOSE_WINDOWS,
     SQL_JOB_EXPIRE_UNMATCHED,
     SQL_JOB_EXPIRE_ROWS,
-    /* Has a single step, and is a job only so that it runs after the jobs that expire rows. */
+    /* Stores a stream's row in a join's state, and starts the search for the row's matches. That is no loop,
+     * and is a job only so that it runs after the jobs that expire old rows. */
     SQL_JOB_KEEP_ROW,
     SQL_JOB_MATCH_STREAM,
     SQL_JOB_MATCH_INDEX,
@@ -36,7 +39,8 @@ struct sql_job {
     struct sql_change change;      /* the row that the job works on, if this kind of job has one */
     const struct sql_value *lists; /* the results of the table functions */
     int64_t number;                /* a counter or a time, whose meaning depends on the job's kind */
-    int64_t fan_out;               /* the value of the flow's `fan_out` counter when the job was added */
+    /* How many join matches and window updates the current input row had caused when this job was added. */
+    int64_t fan_out;
     bool is_matched;
     struct bytes cursor; /* the key in the state after which the job's scan continues */
     size_t prefix;       /* how many leading bytes of `cursor` all keys of the job's scan share */
@@ -56,16 +60,20 @@ struct sql_work {
 };
 
 struct sql_flow;
-/* Does one step of a job. Returns false if that was the job's last step. */
+/* Does one step of a job, which is one iteration of a loop that can pause. Returns false if that was the last
+ * iteration. */
 typedef bool sql_step_fn(struct sql_flow *f, struct sql_job *job);
 
-/* Pushes a new job, and returns it so that the caller can set its other fields. `c` may be NULL. The values
- * of `c` must stay valid until the next step of the calling job. */
+/* Adds a job (a loop that can pause) on top of the query's stack of jobs, so that it runs next. Returns the
+ * job, so that the caller can set its other fields. `c` is the row that the job works on, or NULL for a kind
+ * of job without a row. The values of `c` must stay valid until the next step of the calling job. */
 struct sql_job *sql_work_add(struct sql_flow *f, enum sql_job_kind kind, int join,
                              const struct sql_change *c);
-/* Moves the job's cursor to the next row of the state, and copies that row's value into the scratch arena. */
+/* Continues the job's scan of the query's state: moves job->cursor to the next key, and copies that row's
+ * value into the scratch arena. Returns false if no further key begins with the scan's prefix. */
 bool sql_job_next_row(struct sql_flow *f, struct sql_job *job, struct slice *value);
-/* Runs steps until all jobs are done, the flow fails, or the flow's output asks for a pause. */
+/* Runs the query's pending jobs (loops that can pause), one iteration at a time. Returns when all jobs are
+ * done, the query has failed, or the callback `should_pause` asks for a pause. */
 void sql_work_run(struct sql_flow *f);
 
 void sql_work_save(struct sql_flow *f);

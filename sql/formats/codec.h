@@ -8,11 +8,12 @@
 #include "sql/formats/source.h"
 
 struct sql_decoder;
-/* Creates a decoder. `is_used` has a flag for each of the sql_source_slots() values of a row, or is NULL to
- * decode all. The decoder leaves unused values alone, and a record's fields for those values needn't fit. */
+/* Creates a decoder for the records of a stream or table. `is_used` has a flag for each of the
+ * sql_source_slots() values of a row, or is NULL to decode all values. The decoder doesn't set the unused
+ * values, and doesn't fail if a record's fields for those values have the wrong type. */
 struct sql_decoder *sql_decoder_new(struct heap *heap, struct sql_cluster *cluster,
                                     const struct sql_source *source, const bool *is_used);
-void sql_decoder_drop(struct sql_decoder *d); /* `d` may be NULL */
+void sql_decoder_drop(struct sql_decoder *d); /* Frees the decoder. `d` may be NULL. */
 /* Decodes a record into the sql_source_slots() values of `row`. The values are allocated in the arena, or
  * point into the record. ROWTIME comes from the column that the source's TIMESTAMP property names, if there
  * is one. A record without a value is a tombstone, and the columns of its value are NULL. */
@@ -36,12 +37,12 @@ struct sql_unknown_field {
     const char *name;
 };
 #define SQL_UNKNOWN_FIELD_ADVICE "to get such fields, declare them with CREATE STREAM or CREATE TABLE"
-/* From now on, the decoder looks for unknown fields (see struct sql_unknown_field) in the used columns.
- * `demands` says which columns the query takes as a whole; NULL means all columns. Returns false if no record
- * can have such a field. */
+/* Makes the decoder look, from now on, for fields of a record that the used columns lack (struct
+ * sql_unknown_field). `demands` says of which columns the query needs all fields; NULL means all columns.
+ * Returns false if no record can have such a field. */
 bool sql_decoder_watch(struct sql_decoder *d, const struct sql_demand *demands);
-/* Returns the first unknown field of the record that was decoded last. The result is valid as long as that
- * record's row. */
+/* Returns the first field of the last decoded record for which the stream or table has no column. The
+ * result's `place` is NULL if there is no such field. The result is valid as long as that record's row. */
 struct sql_unknown_field sql_decoder_unknown_field(const struct sql_decoder *d);
 
 /* A row on its way to a topic or a client. */
@@ -59,7 +60,7 @@ struct sql_change {
 struct sql_encoder;
 struct sql_encoder *sql_encoder_new(struct heap *heap, struct sql_cluster *cluster,
                                     const struct sql_source *source);
-void sql_encoder_drop(struct sql_encoder *w); /* `w` may be NULL */
+void sql_encoder_drop(struct sql_encoder *w); /* Frees the encoder. `w` may be NULL. */
 /* Encodes a row into a record, which is valid until the next call. The record's partition is -1. Its
  * timestamp comes from the column that the source's TIMESTAMP property names, if there is one. */
 bool sql_encode(struct sql_encoder *w, const struct sql_change *change, struct sql_record *out,

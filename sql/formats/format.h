@@ -29,8 +29,8 @@ struct sql_shape {
     const struct sql_member **buckets;
     int n_members;
     uint32_t mask;
-    /* For a STRUCT: if a record has a field that is no member, the field is noted as unknown, with this text
-     * as its place. NULL if the query doesn't care about such fields. */
+    /* For a STRUCT: words that tell the user where this STRUCT is, such as "the column user". They are used
+     * to report a record's field that the STRUCT lacks. NULL if the query doesn't care about such fields. */
     const char *watched_place;
 };
 
@@ -52,9 +52,11 @@ struct sql_coding {
     bool keeps_case;   /* the format's type_of() keeps the case of the schema's field names */
     /* The format's type_of() sets this to the name of the protobuf message that it has used. */
     const char *message_name;
-    /* The shape of the BIGINT column that gives the row's timestamp; NULL if there is no such column. */
+    /* The type, as a struct sql_shape, of the BIGINT column that gives the row's timestamp; NULL if there is
+     * no such column. */
     const struct sql_shape *time_shape;
-    /* Set by reading: the unit that the schema gives for the column of `time_shape`. */
+    /* Set while a record is read: the unit of time that the record's schema gives for the timestamp column
+     * (`time_shape`). */
     struct sql_time_unit time_unit;
     /* Set by reading: the record's first field for which there is no column. */
     struct sql_unknown_field unknown;
@@ -90,21 +92,24 @@ bool sql_serde_by_name(const char *name, enum sql_serde_kind *out);
 enum sql_serde_kind sql_serde_for_schema(enum schema_type type);
 
 struct sql_shape *sql_shape_new(struct arena *a, const struct sql_type *type);
-/* Sets `watched_place` in each STRUCT within the shape. `shape` may be NULL. */
+/* Makes the decoder note a record's fields that any STRUCT within `shape` lacks. `place` tells the user where
+ * such a field is, as in "the column user". `shape` may be NULL. */
 void sql_shape_watch(struct sql_shape *shape, const char *place);
-/* Returns the member with this name, or else the member with this name in upper case. Returns NULL if there
- * is neither. */
+/* Returns the STRUCT's member with this name, or else the member with this name in upper case. Returns NULL
+ * if there is neither. */
 const struct sql_member *sql_shape_find(const struct sql_shape *shape, struct slice name);
 
 struct sql_coding sql_coding_begin(struct arena *a, const struct sql_serde *serde, struct bytes *out);
-/* These four functions always return false. The three sql_misfit…() functions note in `c` why or where the
- * data doesn't fit, and sql_coding_fail() turns the reason into an error message. */
+/* These functions report data that doesn't fit the expected type or format (a "misfit"), and always return
+ * false. sql_misfit() and sql_misfit_type() note the reason in `c`, and sql_misfit_in() notes the STRUCT
+ * member that has the data. sql_coding_fail() then fills `e` with "<subject> doesn't fit: <reason>". */
 bool sql_coding_fail(struct sql_coding *c, const char *subject, struct sql_error *e);
 bool sql_misfit(struct sql_coding *c, const char *why);
 bool sql_misfit_type(struct sql_coding *c, const struct sql_shape *shape);
 bool sql_misfit_in(struct sql_coding *c, const struct sql_member *member); /* `member` may be NULL */
 
-/* Notes that the record has a non-null value in a field for which the shape has no member. */
+/* Notes in c->unknown that the record has a non-null value in the field `name`, which the STRUCT `shape`
+ * lacks. Only the record's first such field is noted, and only if `shape` has a `watched_place`. */
 void sql_note_unknown(struct sql_coding *c, const struct sql_shape *shape, struct slice name);
 
 /* The items of an ARRAY or MAP, for sql_take_items(). Each sql_take_…() function below converts something
@@ -122,15 +127,17 @@ bool sql_take_scalar(struct sql_coding *c, struct sql_value found, const struct 
                      struct sql_value *out);
 bool sql_take_text(struct sql_coding *c, struct slice text, const struct sql_shape *shape,
                    struct sql_value *out);
+/* Converts a name from a schema into a SQL value. The name is copied, so the value may outlive the schema. */
 bool sql_take_name(struct sql_coding *c, struct slice name, const struct sql_shape *shape,
-                   struct sql_value *out); /* `name` lies in a schema, and is copied */
+                   struct sql_value *out);
 bool sql_take_unscaled(struct sql_coding *c, struct slice big_endian, int64_t scale,
                        const struct sql_shape *shape, struct sql_value *out);
 bool sql_take_items(struct sql_coding *c, struct sql_item_list *items, const struct sql_shape *shape,
                     struct sql_value *out);
 /* Makes a STRING of the text in c->out, and empties c->out. */
 bool sql_take_output(struct sql_coding *c, struct sql_value *out);
-/* Makes *out a STRUCT of this shape, and returns the array of its fields for the caller to fill. */
+/* Makes *out a value of the STRUCT type `shape`, and returns the array of its fields for the caller to
+ * fill. */
 struct sql_value *sql_take_struct(struct sql_coding *c, const struct sql_shape *shape, struct sql_value *out);
 
 /* Returns true if records store values of this kind as integers. */
@@ -168,13 +175,14 @@ enum { SQL_FIELDS_MAX = 2000 }; /* the most columns of a source, and the most fi
 const struct sql_serde *sql_part_serde(const struct sql_source *source, enum sql_column_part part);
 const char *sql_part_name(enum sql_column_part part);
 const char *sql_part_subject(struct arena *a, const struct sql_source *source, enum sql_column_part part);
-/* Returns the columns of the source's key or value, with the names that they have in records. `is_used`
- * selects among the columns; NULL selects all. */
+/* Returns the columns of the key or value of a stream or table, with the names that they have in records.
+ * `is_used` selects among the columns; NULL selects all. */
 struct sql_fields sql_part_fields(struct arena *a, const struct sql_source *source, enum sql_column_part part,
                                   const bool *is_used);
 const struct sql_type *sql_part_type(struct arena *a, const struct sql_serde *serde,
                                      struct sql_fields fields);
-/* The reverse of sql_part_type(): adds to the source the columns for a key or value of this type. */
+/* Adds to the stream or table the columns for a key or value of this type. This is the reverse of
+ * sql_part_type(). */
 void sql_part_add_columns(struct arena *a, struct sql_source *source, enum sql_column_part part,
                           const struct sql_type *type);
 /* Returns the index of the column with this name, or -1 if the source has no such column. */
@@ -206,8 +214,8 @@ bool sql_schema_for_writing(struct sql_cluster *c, struct arena *a, const struct
  * value; a windowed key must come without its window's bytes. */
 struct schema_frame sql_frame_read(struct arena *a, const struct sql_record *r, enum sql_column_part part,
                                    struct slice data);
-/* If the frame names its schema by a GUID, and the registry knows that GUID, replaces the GUID by the
- * schema's numeric id. */
+/* `frame` says which schema a record's key or value names. If it names the schema by a GUID, and the registry
+ * knows that GUID, the function replaces the GUID by the schema's numeric id. */
 bool sql_frame_find_number(struct sql_cluster *c, struct schema_frame *frame, struct sql_error *e);
 
 /* ---- sample.c and json_types.c ---- */

@@ -25,7 +25,9 @@ struct sql_serde {
     bool is_unwrapped;
     char delimiter;
     const char *schema_name;
-    int32_t schema_id; /* 0 means the subject's newest schema, or a schema that is made from the columns */
+    /* The id of the schema to use. 0 means the subject's newest schema, or a schema that is made from the
+     * columns. */
+    int32_t schema_id;
     enum sql_nullables {
         SQL_NULL_AS_ZERO,
         SQL_NULL_AS_OPTIONAL,
@@ -89,8 +91,8 @@ struct sql_source {
     struct sql_serde key, value;
     struct sql_window window; /* the window that the topic's keys contain; its `place` is null */
     const char *timestamp_column, *timestamp_format;
-    int32_t partitions, replicas; /* as given in the WITH clause; 0 if not given */
-    int64_t retention_ms;         /* as given in the WITH clause; 0 if not given */
+    int32_t partitions, replicas; /* PARTITIONS and REPLICAS of the WITH clause; 0 if not given */
+    int64_t retention_ms;         /* RETENTION_MS of the WITH clause; 0 if not given */
 };
 
 /* A callback that finds the stream, table or topic for a name in FROM, and checks that the user may read it.
@@ -98,12 +100,13 @@ struct sql_source {
 struct sql_resolver {
     const struct sql_source *(*resolve)(struct sql_resolver *r, const struct sql_from *from,
                                         struct sql_error *e);
-    /* The caller may set this for one call, if the query reads only pseudo columns, so that the topic needn't
-     * be sampled. */
+    /* The caller may set this before one call of `resolve`, if the query reads only pseudo columns such as
+     * ROWTIME. No sample records are then read to infer the topic's columns. */
     bool needs_no_sample;
 };
 
-/* The next three functions build a source. They create no topic and register no schema. `settings` has the values of the session's SET
+/* sql_source_declare(), sql_source_derive() and sql_source_infer() build the description of a stream or
+ * table. They create no topic and register no schema. `settings` has the values of the session's SET
  * statements. */
 
 /* Builds the source of a CREATE STREAM or CREATE TABLE. Columns that the statement doesn't list come from the
@@ -116,7 +119,8 @@ struct sql_source *sql_source_declare(struct sql_cluster *c, struct arena *a,
 struct sql_source *sql_source_derive(struct sql_cluster *c, struct arena *a,
                                      const struct sql_statement *statement, const struct sql_source *result,
                                      const struct properties *settings, struct sql_error *e);
-/* Builds the source for a topic without a declaration. The result is a stream. */
+/* Describes a topic that no CREATE statement has declared as a stream. The columns are inferred from the
+ * schema registry or from sample records. */
 struct sql_source *sql_source_infer(struct sql_cluster *c, struct arena *a, const char *topic,
                                     struct sql_error *e);
 
@@ -124,7 +128,8 @@ struct sql_source *sql_source_infer(struct sql_cluster *c, struct arena *a, cons
  * schema. */
 bool sql_source_choose_readers(struct sql_cluster *c, struct arena *a, struct sql_source *source,
                                struct sql_error *e);
-/* Checks the source for everything that the decoder and the encoder rely on. */
+/* Validates the description of a stream or table: checks everything that the decoder and the encoder of its
+ * records rely on. */
 bool sql_source_check(struct arena *a, const struct sql_source *source, struct sql_error *e);
 /* Registers the schemas of the source's key and value, if their formats use schemas. */
 bool sql_source_register(struct sql_cluster *c, struct arena *a, const struct sql_source *source,
@@ -134,14 +139,14 @@ static inline int sql_source_slots(const struct sql_source *source)
 {
     return source->columns.n + SQL_PSEUDO_COLUMNS;
 }
-/* Adds the source's columns to the scope, in the order of SELECT *. The source's values begin at index
- * `first_slot` of the query's row. Returns a `struct sql_demand` for each column, which is filled when
- * expressions are compiled. */
+/* Adds the columns of a stream or table to `scope`, the list of columns that expressions may name, in the
+ * order of SELECT *. The columns' values begin at index `first_slot` of the query's row. Returns a `struct
+ * sql_demand` for each column, which is filled when expressions are compiled. */
 const struct sql_demand *sql_source_add_to_scope(const struct sql_source *source, const char *qualifier,
                                                  int first_slot, struct sql_scope *scope);
 
 struct sql_source *sql_source_copy(struct arena *a, const struct sql_source *source);
-/* These two functions write a source as JSON, and read it back. Loading doesn't trust the JSON, and validates
- * all of it. */
+/* sql_source_save() writes the description of a stream or table as JSON, and sql_source_load() reads it back.
+ * Loading doesn't trust the JSON, and validates all of it. */
 void sql_source_save(struct json *j, const char *name, const struct sql_source *source);
 struct sql_source *sql_source_load(struct arena *a, const struct doc *saved, struct sql_error *e);

@@ -34,24 +34,29 @@ struct sql_computation {
     bool failed;
 };
 
-/* These three functions fail the call, and return SQL's NULL. Only the first failure is kept. Its message is
- * prefixed with the SQL function's name. */
+/* sql_give_error(), sql_pass_error() and sql_give_overflow() fail the current call of a SQL function, and
+ * return SQL's NULL. Only the first failure is kept. Its message is prefixed with the SQL function's name. */
 struct sql_value sql_give_error(struct sql_computation *c, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
-/* For a caller that has already filled `c->error`. */
+/* Fails the current call of a SQL function with the message that is already in `c->error`, and returns SQL's
+ * NULL. */
 struct sql_value sql_pass_error(struct sql_computation *c);
 struct sql_value sql_give_overflow(struct sql_computation *c);
-/* These four functions fail the call if the result under construction gets too large. */
+/* sql_check_size() fails the current call of a SQL function if `bytes` is too large for a result.
+ * sql_add_bytes(), sql_add_character() and sql_add_item() append to the text or the items of the result, and
+ * likewise fail the call if the result gets too large. */
 bool sql_check_size(struct sql_computation *c, size_t bytes);
 void sql_add_bytes(struct sql_computation *c, struct slice text);
 void sql_add_character(struct sql_computation *c, uint32_t character);
 void sql_add_item(struct sql_computation *c, struct sql_value item);
-/* Moves the text that was appended so far into the arena, and returns it. */
+/* Moves the text that was appended to c->text so far into the arena, and returns that text. */
 struct slice sql_finish_text(struct sql_computation *c);
-/* These two functions return the appended text or items as a value of the SQL function's result type. */
+/* sql_give_text() returns the text that was appended to c->text, and sql_give_items() returns the items that
+ * sql_add_item() has appended. The value has the SQL function's result type. */
 struct sql_value sql_give_text(struct sql_computation *c);
 struct sql_value sql_give_items(struct sql_computation *c);
-/* Returns the appended items as a MAP. A repeated key keeps its first position, and gets its last value. */
+/* Returns the items that sql_add_item() has appended, which are keys and values in turn, as a MAP. A repeated
+ * key keeps its first position, and gets its last value. */
 struct sql_value sql_give_map(struct sql_computation *c);
 /* Returns `number` as a value of the result's type; for a DECIMAL, `number` is the unscaled value. Fails the
  * call if the number doesn't fit. */
@@ -81,7 +86,8 @@ static inline struct slice sql_slice_from(struct slice s, size_t start)
 /* The implementation of an aggregate function. Each callback may fail, and then leaves `state` unchanged. */
 struct sql_aggregator {
     void (*add)(struct sql_computation *c, struct bytes *state, int64_t sequence);
-    /* NULL if the aggregate can't remove a row again. */
+    /* Removes a row that was added earlier from the aggregate's state. NULL if the aggregate can't do
+     * that. */
     void (*retract)(struct sql_computation *c, struct bytes *state);
     void (*merge)(struct sql_computation *c, struct bytes *state, struct slice later);
     struct sql_value (*result)(struct sql_computation *c, struct slice state);
@@ -131,7 +137,8 @@ struct sql_bound {
     /* How many values an aggregate such as TOPK keeps; 0 if it keeps one value, and returns no array. */
     int limit;
     int64_t fraction; /* the fraction that a percentile asks for, in units of 10^-18 */
-    /* The time pattern or regular expression that this call has compiled last, and its text. */
+    /* A cache for the time pattern or regular expression that this call has compiled last: its memory, its
+     * text, and its compiled form. */
     struct arena compiled;
     struct slice source;
     const struct sql_time_pattern *pattern;
@@ -146,17 +153,20 @@ struct sql_function_cache {
     locale_t unicode;              /* NULL until it is first needed */
     int n_patterns;                /* the number of the query's time patterns and regular expressions */
     uint64_t n_random;
-    size_t work; /* the cost of the latest call, which sql_call_work() returns */
+    size_t work; /* roughly the nanoseconds that the latest function call took; see sql_call_work() */
 };
 
 /* Matches a call against the function's signature. Sets the types of the call's arguments and of its result,
  * and the call's parameters. */
 bool sql_signature_match(const char *signature, struct sql_call *call, struct sql_error *e);
 
-/* These five functions parse an argument, and fail the call if it is invalid. For a constant argument they
- * also run when the query is compiled, so that a mistake shows before the first row. */
-bool sql_read_regex(struct sql_computation *c, struct slice text);   /* the result is in `c->bound` */
-bool sql_read_pattern(struct sql_computation *c, struct slice text); /* the result is in `c->bound` */
+/* The five sql_read_…() functions below parse an argument of a SQL function, and fail the call if the
+ * argument is invalid. For a constant argument they also run when the query is compiled, so that a mistake
+ * shows before the first row. */
+/* Compiles a regular expression into c->bound->regex. */
+bool sql_read_regex(struct sql_computation *c, struct slice text);
+/* Compiles a time pattern into c->bound->pattern. */
+bool sql_read_pattern(struct sql_computation *c, struct slice text);
 const struct sql_time_zone *sql_read_zone(struct sql_computation *c, struct slice name);
 int64_t sql_read_interval(struct sql_computation *c, struct slice text);
 const struct sql_period *sql_read_period(struct sql_computation *c, struct slice name);

@@ -29,8 +29,8 @@ struct sql_context {
      * in ksqlDB, and the error is passed to the callback. */
     void (*report)(struct sql_context *c, const struct sql_error *e);
     void *reporter; /* user data for `report` */
-    /* An evaluation sets the bit of each enum sql_ksql_rule (a difference from standard SQL) that may have
-     * changed the evaluation's result. */
+    /* A bit for each of ksqlDB's deviations from standard SQL (enum sql_ksql_rule). Evaluating an expression
+     * sets the bits of the deviations that may have changed its result. */
     unsigned met_rules;
     /* The effort that compiling has spent on folding constants, and on finding common types. */
     size_t folding_work, typing_work;
@@ -57,9 +57,11 @@ struct sql_function {
     /* The function is an aggregate that needs all its values sorted, and so has no running state. */
     bool is_percentile;
 };
-/* `name` must be in upper case. Returns NULL if there is no such function. */
+/* Returns the built-in function with this name, which must be in upper case. Returns NULL if there is no such
+ * function. */
 const struct sql_function *sql_function_find(const char *name);
-/* Returns NULL if `index` is past the last function. */
+/* Returns the built-in function at this index, for listing all functions. Returns NULL if `index` is past the
+ * last function. */
 const struct sql_function *sql_function_at(int index);
 
 struct sql_call {
@@ -82,11 +84,12 @@ struct sql_call {
     bool is_volatile; /* the result may differ between calls, even if the arguments are constant */
     void *bound;      /* private data of the function's implementation */
 };
-/* Checks the call's arguments, and sets its result type. COUNT(*) is passed as a call without arguments.
- * Calls of the kinds SQL_FUNCTION_LAMBDA and SQL_FUNCTION_WINDOW can't be bound. */
+/* Prepares ("binds") a call of a SQL function once for a query: checks the arguments' types, and sets the
+ * result's type. COUNT(*) is passed as a call without arguments. Calls of the kinds SQL_FUNCTION_LAMBDA and
+ * SQL_FUNCTION_WINDOW can't be bound. */
 bool sql_call_bind(struct sql_call *call, struct sql_error *e);
-/* Runs a bound call on one row's arguments. The result is in the context's scratch arena, or points into the
- * arguments. */
+/* Runs a call that sql_call_bind() has prepared, on one row's arguments. The result is in the context's
+ * scratch arena, or points into the arguments. */
 bool sql_call_run(const struct sql_call *call, const struct sql_value *arguments, struct sql_value *out,
                   struct sql_error *e);
 

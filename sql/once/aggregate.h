@@ -9,7 +9,9 @@
 struct once_aggregate {
     struct once_query *query;
     struct once_call call;
-    struct sql_value *arguments; /* the caller fills this array before it adds or retracts a row */
+    /* One row's values for the aggregate's arguments. The caller fills this array before it adds or retracts
+     * that row. */
+    struct sql_value *arguments;
     struct bytes state;
 
     /* The following fields are for a percentile. Its values are encoded by sql_value_pack(), so they sort
@@ -28,10 +30,15 @@ void once_aggregate_init(struct once_aggregate *a, struct once_query *q, const s
 /* Frees the aggregate's memory. The aggregate may be cleared and used again afterwards. */
 void once_aggregate_drop(struct once_aggregate *a);
 void once_aggregate_clear(struct once_aggregate *a);
+/* Adds one row to the aggregate. The caller first puts the row's argument values into a->arguments.
+ * `sequence` must rise from row to row. */
 void once_aggregate_add(struct once_aggregate *a, int64_t sequence);
-/* Removes a row from the aggregate. Allowed only if the function call has `can_retract`. */
+/* Takes a row that was added earlier out of the aggregate's value again; for SUM, that subtracts the row's
+ * value. The caller first puts that row's argument values into a->arguments. Allowed only if
+ * a->call.bound->can_retract is true. */
 void once_aggregate_retract(struct once_aggregate *a);
-/* The result is in the context's scratch arena. */
+/* Returns the aggregate's value for the rows that it has now. The value is allocated in the scratch arena of
+ * the query's context. */
 struct sql_value once_aggregate_result(struct once_aggregate *a);
 
 static inline size_t once_aggregate_size(const struct once_aggregate *a)

@@ -13,7 +13,7 @@ struct once_bounds {
 };
 #define ONCE_NO_BOUNDS ((struct once_bounds){.min = INT64_MIN, .max = INT64_MAX})
 
-/* Narrows the bounds of the column at index `slot` by what the condition says about that column. The
- * condition must already have been compiled in this scope without an error. */
+/* Narrows `b`, the possible values of the column at index `slot` of the row, by what the condition says about
+ * that column. The condition must already have been compiled in this scope without an error. */
 void once_bounds_narrow(struct once_bounds *b, int slot, const struct sql_scope *scope,
                         const struct sql_node *condition);

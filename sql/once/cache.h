@@ -15,9 +15,11 @@ enum { ONCE_COPIED_PSEUDO_COLUMNS = SQL_WINDOWEND + 1 };
  * read the topic itself, or if the query has failed. */
 struct once_copy *once_copy_acquire(struct once_query *q, const struct sql_source *source,
                                     struct once_losses *losses);
-void once_copy_release(struct once_copy *c); /* `c` may be NULL */
-/* Returns the copy's first row whose key lies between `s->key` and `last_key`, and moves `s->key` past that
- * row. The encoded row is allocated in `s->values`. Returns a null slice if there is no such row. */
+/* Releases a table's copy that once_copy_acquire() has returned. `c` may be NULL. */
+void once_copy_release(struct once_copy *c);
+/* Iterates over the server's local copy of a table. Returns the first row whose key lies between `s->key` and
+ * `last_key`, and moves `s->key` past that row. The encoded row is allocated in `s->values`. Returns a null
+ * slice if there is no such row. */
 struct slice once_copy_next(struct once_copy *c, struct once_step *s, struct slice last_key);
 
 /* ---- telling the cache about the catalog; these functions accept a NULL cache ---- */
@@ -26,10 +28,11 @@ struct slice once_copy_next(struct once_copy *c, struct once_step *s, struct sli
  * again. */
 void sql_table_cache_forget(struct sql_table_cache *cache, const char *topic);
 
-/* The catalog's streams and tables, for the two functions below. One thread calls both several times a
- * second: sql_table_cache_await_catalog() before it reads the catalog, and sql_table_cache_set_catalog() when
- * the read has succeeded. The cache then ends its idle copies of tables, and removes the files of dropped
- * tables. `version` must change whenever the sources change. */
+/* A list of all declared streams and tables, which the server reads from the catalog's topic several times a
+ * second, on one thread. Before each read, the server calls sql_table_cache_await_catalog(), which notes when
+ * the read began. After a successful read, it passes the list to sql_table_cache_set_catalog(). The cache
+ * then ends its idle copies of tables, and removes the files of dropped tables. `version` must change
+ * whenever the list changes. */
 struct sql_sources {
     VECTOR(const struct sql_source *);
 };

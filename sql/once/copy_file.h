@@ -36,7 +36,9 @@ struct once_copy_file {
 
     struct once_database database;
     struct once_latest latest;
-    struct once_contents contents; /* the caller updates this whenever it changes the rows */
+    /* Which records of the topic the file's rows come from. The caller updates this field whenever it changes
+     * the rows. */
+    struct once_contents contents;
 
     /* ---- copy_file.c's own ---- */
     sqlite3_io_methods checked_methods;
@@ -45,8 +47,8 @@ struct once_copy_file {
     char boot_id[SYSTEM_BOOT_ID_MAX];
 };
 
-/* Opens the existing file, or replaces it with an empty file if it is unusable. No other copy of a table may
- * have the file open. */
+/* Opens the SQLite file f->path, or replaces it with an empty file if it is unusable. No other local copy of
+ * a table may have the file open. */
 void once_copy_file_open(struct once_copy_file *f);
 void once_copy_file_clear(struct once_copy_file *f);
 void once_copy_file_save(struct once_copy_file *f);

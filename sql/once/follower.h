@@ -16,7 +16,7 @@
 struct once_copy {
     struct arena arena;
     const struct sql_source *source;
-    struct slice file_name; /* without the directory and the extension */
+    struct slice file_name; /* the name of the copy's SQLite file, without the directory and the extension */
     struct sql_cluster *cluster;
     pthread_t thread;
     /* An earlier copy of the table that has ended, but may still have the file open. This copy counts among
@@ -39,6 +39,7 @@ struct once_copy {
     struct sql_error error;
 };
 
-/* The main function of the copy's thread. It runs until the copy has ended. */
+/* The main function of the thread that keeps a local copy of a table up to date with the table's topic.
+ * `copy` is a struct once_copy. The function runs until that copy has ended. */
 void *once_follow_topic(void *copy);
 void once_nap(void); /* Sleeps for a moment of real time, so that another thread can work. */

@@ -25,5 +25,5 @@ void once_latest_key(struct bytes *out, const struct sql_source *source, const s
 /* Stores a record's row under its key. A null `packed_row` means that the record is a tombstone. */
 void once_latest_put(struct once_latest *l, struct slice key, const struct sql_record *record,
                      struct slice packed_row);
-/* Removes the rows that came from the partition of `kept`, at offsets before the start of `kept`. */
+/* Deletes the rows whose records came from the partition kept->partition, at offsets below kept->start. */
 void once_latest_trim(struct once_latest *l, const struct sql_range *kept);

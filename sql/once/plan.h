@@ -17,7 +17,8 @@ struct once_setting {
     const struct sql_scope *outer;
     const struct once_with *with;   /* the last query of a WITH clause that this SELECT can refer to */
     struct once_subquery *subquery; /* the innermost subquery of an expression that contains this SELECT */
-    /* How many slots existed before `subquery` began; lower slots belong to outer queries. */
+    /* The length of the query's row, in values, before the planning of `subquery` began. The values at lower
+     * indexes belong to outer queries. */
     int outer_slots;
     /* The summed depths of the syntax trees of the WITH queries that contain this SELECT. */
     int depth;
@@ -43,16 +44,17 @@ struct once_block {
     struct once_setting at;
     const struct sql_select *select;
     struct once_step *step;  /* the last step that has been planned so far */
-    struct once_slots times; /* the slots with the ROWTIME of each source that isn't a table */
+    struct once_slots times; /* the row's indexes of the ROWTIME of each source that isn't a table */
     struct sql_items items;  /* the SELECT list, with its stars expanded */
     int first_slot;
 
     /* The steps for GROUP BY and for table functions; NULL until they are needed. */
     struct once_step *group, *explode;
-    /* The first slot after GROUP BY; of this SELECT's earlier slots, only the group's keys remain
-     * readable. */
+    /* The index in the row at which the values that are computed after GROUP BY begin. Of this SELECT's
+     * values at lower indexes, only the group's keys remain readable. */
     int first_grouped_slot;
-    /* Expressions whose values some step already puts into slots: the terms of GROUP BY, and calls. */
+    /* Expressions whose values some step already stores in the row, each with its index there: the terms of
+     * GROUP BY, and function calls. */
     VECTOR(struct once_known {
         const struct sql_node *node;
         int slot;
@@ -73,7 +75,8 @@ struct once_term once_make_term(const struct once_setting *at, const struct sql_
 bool once_compile(struct once_block *b, const struct sql_node *node, struct once_term *out);
 bool once_compile_condition(struct once_block *b, const struct sql_node *node, struct once_term *out);
 void once_set_order(struct once_term *key, const struct sql_order_term *order);
-/* Casts both terms to their common type. `place` is the text that an error points to. */
+/* Casts the compiled expressions x and y to their common type. `place` is the text that an error points
+ * to. */
 bool once_unify(const struct once_setting *at, struct once_term *x, struct once_term *y, struct slice place);
 /* Sets *index to the item of the SELECT list whose alias `node` names, or to -1. Fails if the name is
  * ambiguous. */

@@ -14,7 +14,7 @@ struct sql_table_cache;
  * files in `directory`. If `directory` is NULL, the cache uses temporary files. */
 struct sql_table_cache *sql_table_cache_new(struct heap *heap, struct sql_cluster *cluster,
                                             const char *directory);
-void sql_table_cache_drop(struct sql_table_cache *cache); /* `cache` may be NULL */
+void sql_table_cache_drop(struct sql_table_cache *cache); /* Frees the cache. `cache` may be NULL. */
 
 #define SQL_OLD_ROWS "ksql.query.pull.enable.standby.reads"
 
@@ -24,7 +24,8 @@ struct sql_once {
     struct sql_resolver *resolver;
     struct sql_output *output;
     struct sql_table_cache *cache; /* NULL if there are no local copies of tables */
-    /* Is called before the query reads its topics; see struct sql_options. */
+    /* Is called before the query reads its topics, and may block. Returning false fails the query. May be
+     * NULL. */
     bool (*before_scan)(void *user, struct sql_error *e);
     void *user;
     /* While the cluster is unavailable, the query may read a table's local copy that is out of date. */

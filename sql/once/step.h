@@ -17,7 +17,7 @@
 
 struct once_slot {
     const struct sql_type *type;
-    /* The slot's value is set by either this step or the subquery below. */
+    /* What computes this value of the query's row: either the step `producer`, or `subquery`. */
     const struct once_step *producer;
     struct once_subquery *subquery;
     bool is_key;
@@ -67,19 +67,21 @@ struct once_query {
 /* A compiled expression, with all that a step must know about it. */
 struct once_term {
     const struct sql_expression *expression;
-    /* If the expression only reads one slot of the row, that slot; otherwise -1. */
+    /* If the expression only reads one value of the row, that value's index; otherwise -1. */
     int slot;
     const struct sql_type *cast; /* the type to which the value is cast; NULL for no cast */
     /* The expression's subqueries, which run before it is evaluated. */
     VECTOR(struct once_subquery *) subqueries;
-    /* The slots that the expression reads, except those of outer queries. */
+    /* The indexes of the row's values that the expression reads, except those of outer queries. */
     struct once_slots reads;
-    bool is_correlated; /* the expression also reads slots of outer queries */
+    bool is_correlated; /* the expression also reads values of outer queries */
 
-    /* These fields apply if the term is a key for sorting, grouping or joining. */
+    /* This field and the next three apply if the expression is a key for sorting, grouping or joining. */
     bool is_descending;
     bool null_is_largest;
-    bool rejects_null, rejects_failure; /* a row gets no key if the term is NULL, or if the term fails */
+    /* A row is left without a key if the expression is NULL (`rejects_null`), or if it fails
+     * (`rejects_failure`). */
+    bool rejects_null, rejects_failure;
 };
 struct once_terms {
     VECTOR(struct once_term);
@@ -89,19 +91,22 @@ struct once_subquery {
     const struct sql_node *node;
     struct once_step *step;
     struct once_term column, sought; /* for IN, the two sides of: `sought` IN (SELECT `column` …) */
-    struct once_slots parameters;    /* the slots of outer queries that the subquery reads */
-    int slot;                        /* the slot that gets the subquery's result */
+    /* The row's indexes of the outer queries' values that the subquery reads. */
+    struct once_slots parameters;
+    int slot; /* the index in the row that gets the subquery's result */
     bool is_complete;
     struct once_results *results;
 };
 
 struct once_kind {
     const char *name;
-    size_t size;       /* the size of this kind's struct, which begins with a struct once_step */
-    bool hides_inputs; /* later steps can read only this step's own slots, and not those of its inputs */
+    size_t size; /* the size of this kind's struct, which begins with a struct once_step */
+    /* Later steps can read only the values that this step sets, and not those that its input steps set. */
+    bool hides_inputs;
     bool (*next)(struct once_step *s);
     /* The callbacks below may be NULL. */
-    /* Is called once it is known which of the step's slots are needed. */
+    /* Is called at the end of planning, once it is known which of the step's values are needed by later
+     * steps. */
     void (*complete)(struct once_step *s);
     void (*start)(struct once_step *s); /* if NULL, starting the step just starts its left input */
     void (*stop)(struct once_step *s);  /* may be called at any time, and more than once */
@@ -112,9 +117,10 @@ struct once_step {
     const struct once_kind *kind;
     struct once_query *query;
     struct once_input {
-        struct once_step *step;    /* NULL if there is no input on this side */
-        struct once_terms keys;    /* the expressions that sort or match this input's rows */
-        struct once_slots carried; /* the input's slots that the step's `terms` or later steps need */
+        struct once_step *step; /* NULL if there is no input on this side */
+        struct once_terms keys; /* the expressions that sort or match this input's rows */
+        /* The row's indexes of those values of this input that the step's `terms` or later steps need. */
+        struct once_slots carried;
     } left, right;
     struct once_terms terms;
     struct once_slots slots;
@@ -136,16 +142,19 @@ struct once_call {
 void *once_step_new(struct once_query *q, const struct once_kind *kind, struct once_step *input);
 int once_slot_new(struct once_query *q, struct once_step *producer, const struct sql_type *type);
 bool once_slots_have(const struct once_slots *slots, int slot);
-/* Marks the slots as needed, and returns `slots`. */
+/* Marks the values at these indexes of the query's row as needed, so that they are decoded or computed.
+ * Returns `slots`. */
 struct once_slots once_need_slots(struct once_query *q, struct once_slots slots);
 struct once_term once_slot_term(struct once_query *q, int slot);
 const struct sql_type *once_term_type(const struct once_term *term);
 void once_add_term(struct once_step *s, struct once_terms *list, const struct once_term *term);
 bool once_is_correlated(const struct once_step *s);
-/* Returns true if the step, or a step below it, sets every slot that the term reads. */
+/* Returns true if the step `s`, or a step that feeds it, sets every value of the row that the expression
+ * `term` reads. */
 bool once_provides(const struct once_step *s, const struct once_term *term);
-/* Finds out which slots each step of the tree must decode, compute and pass on. Before the call, mark the
- * slots of the query's result as needed. */
+/* Ends the planning of the tree of steps below `s`: finds out which of the row's values each step must
+ * decode, compute and pass on. Before the call, mark the values of the query's result with
+ * once_need_slots(). */
 void once_complete(struct once_step *s);
 
 /* ---- running ---- */
@@ -156,7 +165,8 @@ void once_stop(struct once_step *s); /* Stops the step and its inputs. `s` may b
 
 /* Returns false if the query is interrupted or has failed. */
 bool once_goes_on(struct once_query *q);
-/* Like once_goes_on(), and also reports the query's progress. */
+/* Reports the query's progress to the user if that is due. Returns false if the query is interrupted or has
+ * failed. */
 bool once_tick(struct once_query *q);
 /* Fails the query if `bytes`, which one step holds for one row, is too much. */
 bool once_check_size(struct once_query *q, size_t bytes);
@@ -165,17 +175,18 @@ void once_count_misfit(struct once_misfits *m, const struct sql_error *why);
 /* Returns the query's database, and opens it at the first use. */
 struct once_database *once_database(struct once_query *q);
 
-/* Evaluates the term on the current row. If the evaluation fails, the function counts the failure, sets *out
- * to SQL's NULL, and returns false. */
+/* Evaluates the expression `term` on the query's current row. If the evaluation fails, the function counts
+ * the failure, sets *out to SQL's NULL, and returns false. */
 bool once_evaluate(struct once_query *q, const struct once_term *term, struct arena *a,
                    struct sql_value *out);
 bool once_terms_hold(struct once_step *s);
 void once_subquery_run(struct once_subquery *subquery, struct arena *a);
-/* Returns the latest of the timestamps in the slots `times`, or INT64_MIN if all of them are NULL. */
+/* Returns the latest of the timestamps that the current row has at the indexes `times`, or INT64_MIN if all
+ * of them are NULL. */
 int64_t once_row_time(const struct once_query *q, const struct once_slots *times);
 
-/* Evaluates the terms `keys` on the current row, and encodes their values into s->key. Returns false if a
- * term with `rejects_null` or `rejects_failure` rejects the row. */
+/* Evaluates the expressions `keys` on the current row, and encodes their values into s->key. Returns false if
+ * an expression with `rejects_null` is NULL, or an expression with `rejects_failure` fails. */
 bool once_pack_key(struct once_step *s, const struct once_terms *keys);
 struct slice once_pack_slots(struct once_query *q, const struct once_slots *slots);
 bool once_unpack(struct once_query *q, struct arena *a, struct slice *rest, const struct sql_type *type,
@@ -185,8 +196,10 @@ bool once_unpack_slots(struct once_step *s, const struct once_slots *slots, stru
 /* ---- the kinds of steps; scan.h has one more ---- */
 
 extern const struct once_kind once_single_row;
-extern const struct once_kind once_filter;  /* passes on the rows for which all its terms are true */
-extern const struct once_kind once_compute; /* evaluates each of its terms into a slot */
+/* A step that passes on only the rows for which all its conditions (`terms`) are true. */
+extern const struct once_kind once_filter;
+/* A step that evaluates each of its expressions (`terms`), and stores the values in the row. */
+extern const struct once_kind once_compute;
 
 /* Creates the step for table functions such as EXPLODE. The step repeats each row once for each result, and
  * puts the results of several functions side by side. once_explode_add() adds a call, and returns the slot of
@@ -199,8 +212,9 @@ struct once_step *once_windows_new(struct once_step *input, const struct sql_win
                                    struct once_slots times);
 struct once_step *once_limit_new(struct once_step *input, int64_t offset, int64_t limit);
 
-/* These two functions create a stable sort, and a step for UNION, INTERSECT or EXCEPT (for DISTINCT if `how`
- * is SQL_SINGLE). In both steps, slot i gets the value of key i. */
+/* once_sort_new() creates the step for a stable sort. once_combine_new() creates the step for UNION,
+ * INTERSECT or EXCEPT, or for DISTINCT if `how` is SQL_SINGLE. Both steps put the value of their key number i
+ * into their slot number i (an index into the query's row). */
 struct once_step *once_sort_new(struct once_step *input, int64_t limit);
 struct once_step *once_combine_new(struct once_step *left, struct once_step *right, enum sql_combination how);
 /* Registers the virtual table through which SQLite reads the rows of a step's inputs. */
@@ -221,13 +235,15 @@ const struct once_pairing *once_join_pairing(const struct once_step *s);
  * once, however often the new step is started. */
 struct once_step *once_store_new(struct once_step *input);
 
-/* Creates the step for GROUP BY. Its slots are the keys, then the bounds of a session window if `gap_ms`
- * isn't 0, and then the aggregates. A key that only reads a slot keeps that slot. */
+/* Creates the step for GROUP BY. The step puts these values into the query's row: the keys, then the bounds
+ * of a session window if `gap_ms` isn't 0, and then the aggregates. A key that is just a value of the input
+ * row stays at its index (slot). */
 struct once_step *once_group_new(struct once_step *input, const struct once_terms *keys, int64_t gap_ms,
                                  struct once_slots times);
 int once_group_add(struct once_step *s, const struct once_call *call);
 
-/* Creates the step for one function call with OVER. The step's only slot gets the call's result. */
+/* Creates the step for one function call with OVER. The step adds one value to the query's row: the call's
+ * result. */
 struct once_step *once_over_new(struct once_step *input, const struct sql_node *node,
                                 const struct once_call *call, const struct once_terms *partition,
                                 const struct once_terms *order, struct sql_error *e);

@@ -3,7 +3,8 @@
 #pragma once
 #include "sql/flow/plan.h"
 
-enum { SQL_GAP_NAME_LEN = 8 }; /* the number of hex digits in the name of a gap in the input (gap.h) */
+/* The number of hex digits in the name that identifies a loss of input records (a gap; see gap.h). */
+enum { SQL_GAP_NAME_LEN = 8 };
 
 struct sql_start {
     int input;
@@ -21,14 +22,16 @@ struct sql_definition {
     struct sql_fields types;  /* the types from CREATE TYPE that the text may use */
     VECTOR(const struct sql_source *) inputs; /* in the order of FROM */
     const struct sql_source *sink;
-    /* See struct sql_context; a query that replaces another query inherits the flag. */
+    /* The query was created by weir 0.3.0, so its sums and quotients of DECIMALs keep ksqlDB's smaller types.
+     * A query that replaces another query inherits the flag. */
     bool has_narrow_types;
     struct properties settings; /* the settings from SET that affect the query */
     /* The start offsets of the input streams when the query was created, or their end offsets with
      * 'auto.offset.reset' = 'latest'. The query starts there. Partitions that aren't listed are read from
      * their start. */
     VECTOR(struct sql_start) starts;
-    /* The name of the gap in the query's last RESUME … ACCEPT GAP (gap.h); NULL if there was none. */
+    /* Identifies the loss of input records (a gap; see gap.h) that the user has told the query to skip, in
+     * the last RESUME … ACCEPT GAP 'name'. NULL if there was no such statement. */
     const char *accepted_gap;
 };
 
@@ -43,13 +46,13 @@ bool sql_definition_may_replace(struct heap *heap, const struct sql_definition *
 bool sql_is_insert_query(const struct sql_definition *d);
 bool sql_definition_feeds(const struct sql_definition *writer, const struct sql_definition *reader);
 bool sql_starts_at_end(const struct properties *settings);
-/* Fills d->starts with the current offsets of the input streams, so that records which are deleted before
- * the query's first run count as a gap. */
+/* Fills d->starts with the offsets at which a new query will begin to read its input streams. So if records
+ * are deleted before the query first runs, the query notices that loss (gap.h). */
 bool sql_definition_find_starts(struct sql_cluster *c, struct arena *a, struct sql_definition *d,
                                 struct sql_error *e);
 
 struct sql_definition *sql_definition_copy(struct arena *a, const struct sql_definition *d);
-/* These two functions write a definition as JSON, and read it back. Loading doesn't trust the JSON, and
- * validates all of it. */
+/* sql_definition_save() writes a persistent query's definition as JSON, and sql_definition_load() reads it
+ * back. Loading doesn't trust the JSON, and validates all of it. */
 void sql_definition_save(struct json *j, const char *name, const struct sql_definition *d);
 struct sql_definition *sql_definition_load(struct arena *a, const struct doc *saved, struct sql_error *e);

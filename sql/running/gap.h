@@ -26,7 +26,8 @@
  * `accepted`. The arrays have one element for each input. */
 struct sql_gap_check {
     struct sql_store *store;
-    /* `log->query` supplies the inputs, and the gap's name from RESUME … ACCEPT GAP. */
+    /* The processing log, to which an accepted loss of input is written. `log->query` also supplies the
+     * query's inputs, and the name that the user gave in RESUME … ACCEPT GAP. */
     struct sql_processing_log *log;
     struct arena *arena;
     bool is_in_catalog;
@@ -34,7 +35,8 @@ struct sql_gap_check {
     struct uuid *topic_ids;
     struct sql_topic_id results_id;
     int64_t written; /* how many results the query has written in all */
-    /* Describes the gaps that the query has accepted, the newest first; NULL if there are none. */
+    /* A text about the losses of input (gaps) that the user has told the query to skip, the newest first;
+     * NULL if there are none. */
     const char *accepted;
 };
 /* Looks for lost input (a gap) when a query starts. Also finds the ids of the input topics, and stores the id
@@ -47,9 +49,10 @@ bool sql_gap_settle(struct sql_gap_check *c, struct sql_error *e);
 bool sql_gap_rule_out(struct sql_cluster *c, struct arena *a, const struct sql_definition *d,
                       const struct sql_positions *positions, struct sql_error *e);
 
-/* Checks that the query can't have missed an expired tombstone of an input table (invariant 4 above). Call it
- * before the table's positions move from `saved` to those of `merge`. A possible loss gives a retriable
- * error, as in sql_gap_rule_out(). */
+/* Checks that a persistent query hasn't missed a tombstone of an input table because compaction removed the
+ * tombstone before the query read it (rule 4 at the top of this file). Call it before the table's stored
+ * offsets advance from `saved` to those of `merge`. A possible loss gives a retriable error, so that the
+ * query restarts and then decides from its committed state. */
 bool sql_gap_watch_tombstones(struct sql_store *s, struct arena *a, int input, const char *topic,
                               const struct sql_positions *saved, const struct sql_merge *merge,
                               struct sql_error *e);

@@ -31,11 +31,12 @@ static inline bool sql_is_misfit(const struct sql_error *e)
 }
 
 struct sql_merge;
-/* Opens a merge. `starts` has, for each input, the positions at which to begin. Partitions without a
- * position, including those that are added later, are read from their start. */
+/* Opens a merge, which reads all partitions of the query's input topics in the order of their timestamps.
+ * `starts` has, for each input, the offsets at which to begin. Partitions that `starts` lacks, including
+ * those that are added later, are read from their start. */
 struct sql_merge *sql_merge_open(struct sql_cluster *c, const struct sql_plan *plan,
                                  const struct sql_positions *starts, struct sql_error *e);
-void sql_merge_close(struct sql_merge *m); /* `m` may be NULL */
+void sql_merge_close(struct sql_merge *m); /* Frees the merge. `m` may be NULL. */
 
 struct sql_merged {
     struct sql_arrival arrival;

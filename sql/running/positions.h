@@ -9,20 +9,23 @@
 
 bool sql_positions_load(struct sql_store *s, struct arena *a, int input, struct sql_positions *saved,
                         struct sql_error *e);
-/* Writes to the store those positions of `current` that differ from `saved`, and updates `saved`. */
+/* Stores how far the query has read each partition of one input. Writes to the query's state only the
+ * partitions in which `current` differs from `saved`, and updates `saved`. */
 bool sql_positions_save(struct sql_store *s, struct arena *a, int input, const struct sql_positions *current,
                         struct sql_positions *saved, struct sql_error *e);
-/* Writes all of `positions` to the store, replacing the input's `n_before` stored positions. */
+/* Stores how far the query has read each partition of one input. Writes all of `positions` to the query's
+ * state, in place of the `n_before` positions that were stored. */
 bool sql_positions_replace(struct sql_store *s, struct arena *a, int input, int n_before,
                            const struct sql_positions *positions, struct sql_error *e);
 
-/* These two functions load and store the id of an input's topic. An id of zero means that the id is
- * unknown. */
+/* sql_positions_load_id() reads the id of an input's topic from the query's state, and sql_positions_put_id()
+ * stores the id there. An id of zero means that the id is unknown. */
 bool sql_positions_load_id(struct sql_store *s, struct arena *a, int input, struct uuid *id,
                            struct sql_error *e);
 bool sql_positions_put_id(struct sql_store *s, struct arena *a, int input, struct uuid id,
                           struct sql_error *e);
-/* Call it before each commit of positions. Checks that the topic still has the id `id`, and stores that id.
- * Fails with a retriable error if the topic's id has changed. */
+/* Checks that an input topic still has the id `id`, and so hasn't been deleted and created again. Stores that
+ * id in the query's state. Fails with a retriable error if the id has changed. Call it before each commit of
+ * the query's input offsets. */
 bool sql_positions_confirm_id(struct sql_store *s, struct arena *a, int input, const char *topic,
                               struct uuid id, struct sql_error *e);

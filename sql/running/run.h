@@ -15,8 +15,8 @@ struct sql_runner {
     struct sql_output *output; /* a persistent query sends only notices to this output, and no rows */
     const char *service_id;    /* decides the name of the processing log's topic */
     const char *state_dir;     /* the directory for the state's files; NULL for temporary files */
-    /* don't combine several changes of a group into one; the setting 'cache.max.bytes.buffering' = '0' has
-     * the same effect. */
+    /* Emit a result for each input row, and don't combine several updates of a GROUP BY group into one
+     * result. The setting 'cache.max.bytes.buffering' = '0' has the same effect. */
     bool wants_every_change;
     bool hides_old_rows; /* a push query of tables shows only the changes that come after its start */
 };
@@ -38,7 +38,7 @@ enum sql_step {
     SQL_STEP_FAILED, /* the caller must close the task; after a retriable error, it may open the task again */
 };
 enum sql_step sql_task_step(struct sql_task *t, struct sql_error *e);
-void sql_task_close(struct sql_task *t); /* `t` may be NULL */
+void sql_task_close(struct sql_task *t); /* Stops the query's task, and frees it. `t` may be NULL. */
 
 /* Finds the definition with which a query from a file (a headless query) first ran, so that the columns of
  * its inputs needn't be inferred again. Sets *out to NULL if the query has never run. The call doesn't

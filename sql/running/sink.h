@@ -8,7 +8,9 @@
 #pragma once
 #include "sql/running/driver.h"
 
-#define SQL_PARTITIONS_KEY "#partitions" /* the key of a row in the query's state; task.c describes the row */
+/* The key under which the query's state stores how many partitions the output topic had at first. A query
+ * that writes a table keeps to that number, so that no key moves to another partition. */
+#define SQL_PARTITIONS_KEY "#partitions"
 
 struct sql_sink {
     const struct sql_source *source;
@@ -26,7 +28,9 @@ struct sql_sink {
     int64_t batch_bytes_max, before_ms_max, after_ms_max;
     bool needs_key;
 
-    const char *warning; /* the result of sql_sink_check_retention() */
+    /* A warning that the topic's retention would delete the results of open windows, from
+     * sql_sink_check_retention(); NULL if it wouldn't. */
+    const char *warning;
 };
 
 /* Returns a warning if a topic with these settings would delete the results of windows that are still open.
@@ -34,7 +38,8 @@ struct sql_sink {
 const char *sql_sink_check_retention(struct arena *a, const struct sql_source *sink,
                                      const struct sql_select *select, const struct properties *settings);
 
-/* Opens the sink. `s` must be zeroed, and `driver->plan` must be set. */
+/* Prepares `s` for writing a query's results to the topic of `source`, and looks up that topic's id,
+ * partitions and limits. `s` must be zeroed, and `driver->plan` must be set. */
 bool sql_sink_open(struct sql_sink *s, const struct sql_source *source, struct sql_driver *driver,
                    struct sql_error *e);
 /* Fails with a retriable error if the sink's topic was deleted, or has another id now. A producer would

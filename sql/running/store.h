@@ -23,8 +23,8 @@
 #include "sql/flow/cache.h"
 #include "sql/types/output.h"
 
-/* Call it before the process first uses SQLite. Otherwise each of SQLite's allocations takes a lock that all
- * threads share. */
+/* Turns off SQLite's memory statistics, for which each allocation would take a lock that all threads share.
+ * Call it before the process first uses SQLite. */
 void sql_configure_sqlite(void);
 
 /* Identifies a process that runs a query. */
@@ -45,11 +45,14 @@ struct sql_store {
     bool is_assigned;
     int32_t batch_bytes; /* the limit on the size of the writer's batches */
 
-    /* These two fields are valid while the store is open. */
+    /* The cache of the state's rows, and the transactional producer. Both are valid while the store is
+     * open. */
     struct sql_cache rows;
     struct sql_writer *writer;
 
-    bool was_owner, has_successor; /* these two flags keep their values when the store is closed */
+    /* `was_owner`: this process has opened the store before. `has_successor`: a process that started later
+     * has taken the query over. Both flags keep their values when the store is closed. */
+    bool was_owner, has_successor;
 
     /* ---- store.c's own ---- */
     enum {
@@ -59,23 +62,25 @@ struct sql_store {
     } state;
     sqlite3 *db;   /* always has an open SQLite transaction */
     bool has_sent; /* a row has been sent to the topic since the last commit */
-    /* The offsets of the last checkpoint record, and of the checkpoint that the SQLite file names. */
+    /* Offsets in the state's topic: of the last checkpoint (the record with a checksum that ends each
+     * transaction), and of the checkpoint up to which the SQLite file is up to date. */
     int64_t checkpoint_offset, file_offset;
     int64_t file_ms; /* when the SQLite file was last committed */
     /* The offset of the first record in which this process declared itself the owner. */
     int64_t first_owner_offset;
-    /* The record of another owner can only be at this offset or later. */
+    /* The offset in the state's topic at which to resume looking for a record with which another process has
+     * taken the query over. No such record can be at a lower offset. */
     int64_t unseen_offset;
 };
 
 bool sql_store_create_topic(struct sql_cluster *cluster, struct arena *a, const char *topic,
                             const char *results_topic, struct sql_error *e);
 bool sql_store_open(struct sql_store *s, struct sql_error *e);
-/* Discards what isn't committed. The store may be closed already. */
+/* Closes the store, and discards the changes that aren't committed. The store may be closed already. */
 void sql_store_close(struct sql_store *s);
 
-/* These two functions read and write the caller's own rows of the state: text values, under keys that begin
- * with '#'. A NULL value means that there is no such row. */
+/* sql_store_get() reads, and sql_store_put() writes, a text value that the caller keeps in the query's state
+ * for its own purposes. The key must begin with '#'. A NULL value means that there is no such row. */
 bool sql_store_get(struct sql_store *s, struct arena *a, const char *key, const char **value,
                    struct sql_error *e);
 bool sql_store_put(struct sql_store *s, const char *key, const char *value, struct sql_error *e);

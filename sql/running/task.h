@@ -19,19 +19,22 @@ struct sql_task_options {
     bool needs_empty_sink;
 };
 
-/* Returns a stopped task. sql_task_close() frees it. */
+/* Creates a task, which runs one persistent query, without starting it. sql_task_close() frees the task. */
 struct sql_task *sql_task_new(const struct sql_runner *r, const struct sql_definition *d,
                               const struct sql_task_options *options);
-/* After a failure, too, the caller must call sql_task_stop(). */
+/* Starts the persistent query: restores its state, and opens its inputs and its output. The caller must call
+ * sql_task_stop() later, even if this function fails. */
 bool sql_task_start(struct sql_task *t, struct sql_error *e);
-void sql_task_stop(struct sql_task *t); /* discards what isn't committed */
-/* Call it instead of sql_task_step() while the task must wait. The function commits, and reads no input. A
- * long wait is reported as a pause, with the message "it waits for <awaited>". */
+void sql_task_stop(struct sql_task *t); /* Stops the query, and discards what isn't committed. */
+/* Commits what the query has processed, and reads no further input. Call it instead of sql_task_step() while
+ * the query must wait, for example for the query that writes its input. After a long wait, the query's status
+ * says that it is paused, with the message "it waits for <awaited>". */
 enum sql_step sql_task_hold(struct sql_task *t, const char *awaited, struct sql_error *e);
-/* Call it after SQL_STEP_IDLE. When the call returns, consumers can see all results of the query. */
+/* Commits the query's Kafka transaction, so that consumers can see all results of the query. Call it only
+ * after sql_task_step() has returned SQL_STEP_IDLE. */
 bool sql_task_publish(struct sql_task *t, struct sql_error *e);
-/* Sends a status report if the state has changed, or a report is due. sql_task_step() does so by itself.
- * `error` may be NULL. */
+/* Writes the query's status report to the status topic, if the state or the error has changed, or a periodic
+ * report is due. sql_task_step() does so by itself. `error` may be NULL. */
 void sql_task_report(struct sql_task *t, enum sql_query_state state, const char *error);
 /* Returns true if the task has failed because another process now runs the query. */
 bool sql_task_has_successor(const struct sql_task *t);

@@ -12,8 +12,8 @@ struct sql_entity {
     struct sql_reports reports; /* the status reports of the queries that `outcome` names */
 };
 
-/* These four functions write members into a JSON object that the caller has opened. The first member is
- * "@type". */
+/* The four sql_entity_write_…() functions write the statement's result x->outcome, as members of a JSON
+ * object that the caller has opened in x->json. The first member is "@type". */
 void sql_entity_write_list(const struct sql_entity *x);
 void sql_entity_write_source(const struct sql_entity *x);
 void sql_entity_write_function(const struct sql_entity *x);

@@ -16,7 +16,8 @@ struct sql_logins;
 /* `own` has the options of the server's own Kafka client, which must have a login. */
 struct sql_logins *sql_logins_new(const struct client_options *own);
 void sql_logins_stop(struct sql_logins *all); /* Refuses the requests that still wait for their login. */
-void sql_logins_drop(struct sql_logins *all); /* Call it after the last request has ended. */
+/* Frees `all`. Call it after the last HTTP request has ended. */
+void sql_logins_drop(struct sql_logins *all);
 
 /* Checks a request's login, from the HTTP server's admit() callback. Either refuses the request or calls
  * `done`, perhaps before returning. */

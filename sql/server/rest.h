@@ -31,17 +31,18 @@ struct sql_rest_error {
  * may be null. */
 struct sql_rest_error sql_rest_describe_error(struct sql_job *job, struct sql_error *e, struct slice text);
 void sql_rest_write_error(struct json *j, const char *name, struct sql_rest_error error);
-/* Makes the error the job's response. Always returns false. */
+/* Makes the error the HTTP response to the job's request. Always returns false. */
 bool sql_rest_fail(struct sql_job *job, struct sql_rest_error error);
 
-/* Parses the request's body. Gives the job's engine the request's settings and variables, and the version of
- * the catalog that the request asks for. If it returns false, the job's response already has the error. */
+/* Parses the JSON body of the job's HTTP request, and sets *statements to the SQL text. Gives the job's
+ * engine the request's settings and variables, and the version of the catalog that the request asks for. If
+ * the function returns false, the job's response already has the error. */
 bool sql_rest_read_arguments(struct sql_job *job, struct slice *statements);
 /* Like sql_rest_read_arguments(), for the first line of a request to /inserts-stream. Sets *target to the
  * stream or table to write to. */
 bool sql_rest_read_target(struct sql_job *job, struct slice line, struct slice *target);
-/* Returns true if the client accepts a response in the line format SQL_REST_DELIMITED. For the endpoints that
- * have this format as their default. */
+/* Returns true if the request's Accept header allows the line format SQL_REST_DELIMITED: the header names
+ * that format, or names no JSON type. For the endpoints that have this format as their default. */
 bool sql_rest_accepts_lines(const struct sql_job *job);
 /* Returns the statement's text with its semicolon. */
 const char *sql_rest_statement_text(struct arena *a, struct slice text);

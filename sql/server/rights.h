@@ -20,7 +20,8 @@ void sql_rights_drop(struct sql_rights *r);
 
 struct sql_access_rules {
     const struct DescribeAclsResponse *acls; /* NULL if the cluster has no authorizer */
-    /* NULL if there are none, or if the broker hides the setting, as Kafka does. */
+    /* The brokers' setting super.users. NULL if there are no super users, or if the broker hides the setting,
+     * as Kafka does. */
     const char *super_users;
     enum { SQL_NO_ACL_DENIES, SQL_NO_ACL_ALLOWS, SQL_NO_ACL_UNKNOWN } without_acl;
 };

@@ -36,7 +36,9 @@ struct sql_shared {
     struct sql_rights *rights;
     struct sql_commands *commands;
     bool has_logins;
-    int64_t request_seconds; /* the time limit for a request that isn't endless; 0 for no limit */
+    /* The time limit for a request, except one that never ends by itself, such as a push query; 0 for no
+     * limit. */
+    int64_t request_seconds;
 };
 
 /* ---- on a worker ---- */
@@ -44,15 +46,17 @@ struct sql_shared {
 struct sql_job {
     const struct sql_shared *shared;
     struct sql_cluster *cluster;
-    /* Begins each job without settings, and checks the permissions of the job's caller. */
+    /* The engine that runs the request's statements. It begins each request without settings, and checks the
+     * permissions of the user who sent the request. */
     struct sql_engine *engine;
-    /* Lasts until the handler returns; its heap counts towards the limit on memory. */
+    /* Memory that lasts until the request's handler returns. The arena's heap counts towards the limit on
+     * memory. */
     struct arena arena;
     const char *id, *principal;
     struct slice body;
     const char *accept;
-    /* The response. After the first flush that sends something, the status is 200, and the type can't
-     * change. */
+    /* The HTTP response: its status, its content type, and the bytes that aren't sent yet. Once
+     * sql_job_flush() has sent something, the status is 200, and the type can't change. */
     int status;
     const char *type;
     struct bytes out;
@@ -62,20 +66,22 @@ struct sql_job {
 /* A request handler. The `data` of an HTTP route points to one. */
 struct sql_handler {
     void (*run)(struct sql_job *job);
-    /* Interrupt the job as soon as its client disconnects; otherwise only a flush notices that, so short work
-     * is finished. */
+    /* Interrupt the handler as soon as its client disconnects. If false, only sql_job_flush() notices a
+     * disconnection, so a short request runs to its end. */
     bool ends_with_client;
 };
 
-/* Sends and empties job->out, unless the request still counts as short. A handler must call it several times
- * a second, because it also enforces rules 1 and 2 at the top of this file: it marks long requests, and
- * interrupts those whose client or permission is gone. */
+/* Sends job->out to the HTTP client, and empties it. Nothing is sent yet while the request counts as short,
+ * which it does until it is too large or too slow (rule 1 at the top of this file). A handler must call this
+ * function several times a second. The function also moves a request that is no longer short to the queue for
+ * long requests, and interrupts a request whose client or permission is gone. */
 void sql_job_flush(struct sql_job *job);
 /* Returns true if the client hasn't read the last piece of the response yet, so that sql_job_flush() would
  * wait. */
 bool sql_job_is_client_behind(const struct sql_job *job);
-/* Call it before each statement runs. Fails for a push query or PRINT if too many of those are running, and
- * may likewise fail for a long script. */
+/* Checks that the server has the capacity for the job's next statement; call it before each statement runs.
+ * Fails for a push query or PRINT if too many of those are running. A request that has already run for
+ * SQL_SHORT_MS moves to the queue for long requests, which may fail too. */
 bool sql_job_allow_statement(struct sql_job *job, const struct sql_statement *statement, struct sql_error *e);
 bool sql_job_has_right(struct sql_job *job, enum sql_right right, const char *topic, struct sql_error *e);
 /* For a route with HTTP_STREAMED, sql_job_take_body() appends to `to` what has arrived of the request's body.
@@ -86,8 +92,8 @@ bool sql_job_take_body(struct sql_job *job, struct bytes *to, bool has_output);
 /* From now on, the rest of the request's body is discarded as it arrives. So a client that reads the response
  * only after sending its whole body isn't blocked. */
 void sql_job_drop_body(struct sql_job *job);
-/* Counts the job towards the limit on push queries, unless it counts already, and sends the response's HTTP
- * headers. */
+/* Begins a response that never ends by itself, by sending its HTTP headers. Counts the request towards the
+ * limit on push queries, unless it counts already, and fails if that limit is reached. */
 bool sql_job_begin_endless_response(struct sql_job *job, struct sql_error *e);
 /* Interrupts the query with this id. Returns false if the job's caller has no such query. */
 bool sql_job_close_query(struct sql_job *job, const char *id);
@@ -98,11 +104,13 @@ void sql_job_explain_error(struct sql_job *job, struct sql_error *e);
 /* ---- on the server's loop ---- */
 
 struct sql_workers;
-/* Any thread may call this function. */
+/* Creates the pool of worker threads for the HTTP server on `loop`. Any thread may call this function. */
 struct sql_workers *sql_workers_new(struct io *io, struct loop *loop, const struct sql_shared *shared);
-/* Interrupts all jobs. The caller must also close the HTTP connections. */
+/* Interrupts all running requests. The message `call` is returned to its sender when the last worker thread
+ * has ended. The caller must also close the HTTP connections. */
 void sql_workers_stop(struct sql_workers *all, struct msg *call);
-void sql_workers_drop(struct sql_workers *all); /* Call it after the last request has ended, on any thread. */
+/* Frees `all`, on any thread. Call it after the last request has ended. */
+void sql_workers_drop(struct sql_workers *all);
 
 void sql_workers_admit(struct sql_workers *all, struct http_request *r, const char *principal);
 void sql_workers_serve(struct http_request *r);

@@ -33,7 +33,7 @@ struct sql_assignment sql_assign_queries(struct arena *a, const struct sql_assig
                                          const struct sql_servers *members, const char *const *queries,
                                          int n);
 
-/* These two functions write an assignment as JSON, and read it back. Loading returns an empty assignment if
- * it can't read the JSON. */
+/* sql_assignment_save() writes the assignment of queries to servers as JSON, and sql_assignment_load() reads
+ * it back. Loading returns an empty assignment if it can't read the JSON. */
 void sql_assignment_save(struct bytes *out, const struct sql_assignment *assignment);
 struct sql_assignment sql_assignment_load(struct arena *a, struct slice saved);

@@ -8,15 +8,17 @@
 #include "sql/running/reporter.h"
 #include "sql/service/assignment.h"
 
-/* The arguments must outlive the board. */
+/* Reads and writes the record in which the SQL servers store which server runs which query. The arguments of
+ * sql_board_new() must outlive the board. */
 struct sql_board;
 struct sql_board *sql_board_new(struct heap *heap, struct sql_cluster *c, struct sql_reporter *reporter,
                                 const char *service_id, const char *group);
 void sql_board_drop(struct sql_board *b);
 
-/* Reads the records that have arrived, and sets *last to the latest assignment. The first call waits until it
- * has read to the topic's end. During an outage, later calls give the assignment that was read last. */
+/* Reads the new records of the status topic, and sets *last to the latest stored assignment of queries to
+ * servers. The first call waits until it has read to the topic's end. During an outage, later calls give the
+ * assignment that was read last. */
 bool sql_board_read(struct sql_board *b, struct arena *a, struct sql_assignment *last, struct sql_error *e);
-/* Writes the assignment `next` to the topic, if this member is the one to write it (the lowest id), and the
- * topic has a different assignment. Doesn't wait for the broker. */
+/* Writes `next`, an assignment of queries to servers, to the status topic. Does so only if `member_id` is the
+ * lowest id among the members, and the topic has a different assignment. Doesn't wait for the broker. */
 void sql_board_post(struct sql_board *b, const char *member_id, const struct sql_assignment *next);

@@ -23,11 +23,13 @@ struct sql_feeders sql_feeders_find(struct arena *a, const struct sql_catalog_im
                                     const struct sql_definition *d);
 bool sql_feeders_equal(const struct sql_feeders *x, const struct sql_feeders *y);
 
-/* The arguments must outlive the watch. */
+/* Watches the progress of the queries that write a join's input topics, to tell when the join must wait for
+ * them. The arguments of sql_feeder_watch_new() must outlive the watch. */
 struct sql_feeder_watch;
 struct sql_feeder_watch *sql_feeder_watch_new(struct heap *heap, struct sql_cluster *c,
                                               const char *service_id, const struct sql_feeders *feeders);
 void sql_feeder_watch_drop(struct sql_feeder_watch *w);
-/* Call it before each step of the join. Sets *awaited to the id of an upstream query for which the join must
- * wait, or to NULL if the join may run. */
+/* Checks whether a query with a join must wait for the queries that write its input topics. Sets *awaited to
+ * the id of a query to wait for, or to NULL if the join may run. Call it before each step of the joining
+ * query. */
 bool sql_feeder_watch_check(struct sql_feeder_watch *w, const char **awaited, struct sql_error *e);

@@ -13,12 +13,13 @@
 #include "sql/once/query.h"
 #include "sql/running/definition.h"
 
-/* All that the options point to must outlive the service. */
+/* The options of sql_service_start(). All that they point to must outlive the service. */
 struct sql_service_options {
     const char *service_id;
     const char *name;      /* this process's name for display, such as "host:8088" */
     const char *state_dir; /* the directory for the queries' files; NULL for temporary files */
-    /* The service tells this cache about changes of the catalog; may be NULL. */
+    /* The server's local copies of tables, which the service tells about changes of the declared tables; may
+     * be NULL. */
     struct sql_table_cache *table_cache;
     /* This process is an interactive prompt, which gets queries only while no server is alive. */
     bool is_prompt;
@@ -50,13 +51,14 @@ bool sql_service_is_healthy(const struct sql_service *s);
 
 /* ---- for code that changes the catalog; these functions need no running service ---- */
 
-/* Call it before a new query is added to the catalog, once the query's output topic exists. Creates the
- * query's state topic, whose name no earlier query may have had, and reports the query as waiting. The
- * servers that run queries never create a state topic, so no server can rerun a terminated query from its
- * start. */
+/* Creates the state topic of a new persistent query, and reports the query as waiting. No earlier query may
+ * have had that topic's name. Call it after the query's output topic exists, and before the query is added to
+ * the catalog. The servers that run queries never create a state topic, so no server can rerun a terminated
+ * query from its start. */
 bool sql_service_prepare_query(struct heap *heap, struct sql_cluster *cluster, const char *service_id,
                                const struct sql_definition *d, struct sql_error *e);
-/* Call it after a query was removed from the catalog, or couldn't be added to it. After the call, the query's
- * state is deleted, and the query commits no more results. */
+/* Deletes a persistent query's status report and state topic, and fences the query's producer, so that the
+ * query commits no more results. Call it after the query was removed from the catalog, or couldn't be added
+ * to it. */
 bool sql_service_remove_query(struct heap *heap, struct sql_cluster *cluster, const char *service_id,
                               const struct sql_definition *d, struct sql_error *e);

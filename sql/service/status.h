@@ -10,7 +10,7 @@
 
 struct sql_server {
     const char *name;
-    const char *id; /* is different for each process */
+    const char *id; /* identifies the process, and is different for each process */
     bool is_prompt;
 };
 struct sql_servers {

@@ -12,9 +12,10 @@ struct sql_options {
     /* The directory for the SQLite files of a headless engine's queries; NULL for temporary files. */
     const char *state_dir;
     struct sql_table_cache *table_cache; /* local copies of tables for pull queries; may be NULL */
-    /* The engine belongs to a SQL server. Queries then begin at 'latest' unless SET says otherwise, and it is
-     * an error if the catalog may not be read. A one-time query may use a catalog that is up to 200 ms old,
-     * if that catalog has all names in the query. */
+    /* The engine belongs to a SQL server, which has three effects. Queries begin at the 'latest' offsets,
+     * unless SET says otherwise. It is an error if the engine may not read the catalog (the topic with the
+     * declarations). And a one-time query may use declarations that were read up to 200 ms ago, if they have
+     * all names in the query. */
     bool is_server;
     /* If set, EXPLAIN gives the query as Flink SQL that connects to these brokers, in place of the query's
      * steps. */

@@ -79,21 +79,24 @@ bool sql_read_topic_settings(struct sql_run *r, const char *topic, struct proper
 /* Checks that the caller may change the catalog's entry `name`. Only the entry's creator or an administrator
  * may. */
 bool sql_check_owner(struct sql_run *r, const char *name, const char *creator, bool is_private);
-/* Call it before adding to the catalog. Waits while the caller is over the produce quota. Then fails if the
- * caller's entries take too much of the catalog, or if the caller's queries would have too many inputs, which
- * take the servers' threads. An administrator has neither limit. */
+/* Checks that the caller may add to the catalog, so that one user can't fill it. First waits while the caller
+ * is over the produce quota. Then fails if the caller's declarations take too much memory, or if `new_inputs`
+ * more inputs would give the caller's queries too many inputs, which take the servers' threads. An
+ * administrator has neither limit. */
 bool sql_check_share(struct sql_run *r, int new_inputs);
 bool sql_is_internal_topic(const char *topic);
 
 /* ---- the catalog ---- */
 
 bool sql_session_refresh(struct sql_session *session, struct sql_error *e);
-/* Brings the catalog up to date. Only the first call in a run reads the catalog's topic. */
+/* Reads the newest declarations from the catalog's topic. Only the first call in one attempt to run a
+ * statement (`r`) reads the topic. */
 bool sql_refresh(struct sql_run *r);
 /* Returns copies of those types from CREATE TYPE that the statement `text` may use. */
 struct sql_fields sql_types_in(const struct sql_session *session, struct arena *a, struct slice text);
 void sql_add_edit(struct sql_run *r, struct sql_edit edit);
-/* Commits the run's edits to the catalog. `message` becomes the message of the statement's outcome. */
+/* Writes r->edits, the statement's changes of the declarations, to the catalog. `message` becomes the message
+ * of the statement's outcome. */
 bool sql_commit(struct sql_run *r, const char *message);
 /* Ends a CREATE whose name exists already, or a DROP whose name doesn't exist. The result is a warning if the
  * statement has IF [NOT] EXISTS, and otherwise an error. */
@@ -105,7 +108,8 @@ bool sql_query_writes(const struct sql_definition *d, const char *source_name);
 /* ---- names (names.c) ---- */
 
 bool sql_list_topics(struct sql_run *r); /* Fills r->topics with the topics that the caller may describe. */
-/* If there is no such topic, out->partitions is 0. */
+/* Fills `out` with the topic's numbers of partitions and replicas. If there is no such topic, out->partitions
+ * is 0. Fails if the caller may not describe the topic. */
 bool sql_describe_topic(struct sql_run *r, const char *name, struct sql_topic *out);
 /* Returns the topic whose name is spelled exactly as written, or else the only topic whose name differs just
  * in case. */

@@ -10,7 +10,8 @@
 
 #define SQL_OFFSET_RESET "auto.offset.reset"
 
-/* These two functions set a setting or a variable. A NULL `value` removes the name from the list. */
+/* sql_settings_put() stores a setting of SET in the list `settings`, and sql_variables_put() stores a
+ * variable of DEFINE in `variables`. A NULL `value` removes the name from the list. */
 bool sql_settings_put(struct heap *heap, struct properties *settings, const char *name, const char *value,
                       struct sql_error *e);
 bool sql_variables_put(struct heap *heap, struct properties *variables, const char *name, const char *value,

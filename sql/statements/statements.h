@@ -17,9 +17,9 @@ bool sql_begin_create(struct sql_run *r, const struct sql_source **old);
 /* Checks that `source` can replace `old` without breaking the readers of `old`. The only change allowed is
  * new columns at the end of the value. */
 bool sql_check_upgrade(struct sql_run *r, const struct sql_source *old, const struct sql_source *source);
-/* Creates the source's topic and schemas, and adds the source to the run's edits of the catalog. For a
- * query's result, the new topic is modelled on the topic of `input`. For a plain declaration, `input` is
- * NULL. */
+/* Creates the topic and the schemas of a new stream or table, and adds its declaration to r->edits, for the
+ * next sql_commit(). For a query's result, the new topic is modelled on the topic of `input`. For a plain
+ * declaration, `input` is NULL. */
 bool sql_add_source(struct sql_run *r, const struct sql_source *source, const struct sql_source *input);
 struct sql_columns sql_columns_in(struct arena *a, const struct sql_source *source,
                                   enum sql_column_part part);
@@ -36,7 +36,8 @@ bool sql_explain_persistent(struct sql_run *r);
 bool sql_explain_plan(struct sql_run *r, const struct sql_plan *plan, const struct sql_source *sink);
 /* Returns the persistent query that the statement names. */
 const struct sql_stored_query *sql_find_query(struct sql_run *r);
-/* Commits like sql_commit(), and then deletes the state of the queries that the edits remove. */
+/* Writes r->edits to the catalog, as sql_commit() does, and then deletes the state topics of the persistent
+ * queries that these edits remove. */
 bool sql_commit_removals(struct sql_run *r, const char *message);
 
 /* ---- insert.c: inserts that run once ---- */

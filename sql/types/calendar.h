@@ -26,7 +26,8 @@ bool sql_time_parse(struct slice text, int64_t *ms);
  * just an hour, and then a zone: Z, +02, +0200 or +02:00. */
 bool sql_timestamp_parse(struct slice text, int64_t *ms);
 
-void sql_date_print(struct bytes *out, int64_t days); /* for example 2020-05-26 */
+void sql_date_print(struct bytes *out, int64_t days); /* Appends a date such as 2020-05-26. */
 /* Appends the shortest exact form: 23:59, 23:59:58 or 23:59:58.123. */
 void sql_time_print(struct bytes *out, int64_t ms);
-void sql_timestamp_print(struct bytes *out, int64_t ms); /* for example 2020-05-26T23:59:58.000 */
+/* Appends a timestamp such as 2020-05-26T23:59:58.000. */
+void sql_timestamp_print(struct bytes *out, int64_t ms);

@@ -23,7 +23,8 @@ enum sql_rounding {
  * digits. */
 enum { SQL_SCALE_AS_WRITTEN = -1 };
 bool sql_decimal_parse(struct slice text, int scale, enum sql_rounding rounding, struct sql_value *out);
-void sql_decimal_print(struct bytes *out, const struct sql_value *x); /* never prints an exponent */
+/* Appends the decimal as text, always without an exponent. */
+void sql_decimal_print(struct bytes *out, const struct sql_value *x);
 
 /* Returns the smallest precision that can hold x, which is 0 for zero. */
 int sql_decimal_digits(const struct sql_value *x);
@@ -36,8 +37,9 @@ bool sql_decimal_fit(const struct sql_value *x, const struct sql_type *type, enu
                      struct sql_value *out);
 int sql_decimal_compare(const struct sql_value *x, const struct sql_value *y);
 
-/* These four operations are exact. A product's scale is the sum of the operands' scales, and the other
- * results have the larger of the two scales. A modulo by zero returns false. */
+/* sql_decimal_add(), …_subtract(), …_multiply() and …_modulo() compute exactly, without rounding. A product's
+ * scale is the sum of the operands' scales, and the other results have the larger of the two scales. A modulo
+ * by zero returns false. */
 bool sql_decimal_add(const struct sql_value *x, const struct sql_value *y, struct sql_value *out);
 bool sql_decimal_subtract(const struct sql_value *x, const struct sql_value *y, struct sql_value *out);
 bool sql_decimal_multiply(const struct sql_value *x, const struct sql_value *y, struct sql_value *out);

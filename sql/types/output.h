@@ -43,8 +43,9 @@ struct sql_output {
     void (*progress)(struct sql_output *o, const struct sql_progress *progress);
     /* Gets a sentence for the user, such as "3 records of orders didn't fit". */
     void (*notice)(struct sql_output *o, const char *text);
-    /* Like `notice`, but the query's result is complete. So the output may drop the sentence where it would
-     * look like an error. If this callback is NULL, `notice` gets the sentence. */
+    /* Gets a sentence for the user, like `notice`, but one that doesn't mean that anything is missing from
+     * the query's result. So the output may drop the sentence where it would look like an error. If this
+     * callback is NULL, `notice` gets the sentence. */
     void (*hint)(struct sql_output *o, const char *text);
 };
 

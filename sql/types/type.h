@@ -46,7 +46,7 @@ struct sql_type {
      * millisecond. Otherwise 0. The type still equals any other BIGINT, but a cast gives the right TIMESTAMP.
      * Arithmetic on such a value gives a plain BIGINT. */
     int32_t units_per_ms;
-    int precision, scale;           /* of a DECIMAL */
+    int precision, scale;           /* for a DECIMAL: all its digits, and those after the point */
     const struct sql_type *key;     /* the type of a MAP's keys */
     const struct sql_type *element; /* the type of an ARRAY's elements, or of a MAP's values */
     struct sql_fields fields;       /* the fields of a STRUCT */

@@ -9,7 +9,8 @@
 #include "sql/types/type.h"
 
 enum {
-    /* A DECIMAL type may allow more digits, but a value with more is an error. */
+    /* The most digits that a DECIMAL value can have. A DECIMAL type may allow more digits, but a value with
+     * more is an error. */
     SQL_DECIMAL_DIGITS = 38,
     SQL_VALUE_BYTES_MAX = 32 << 20, /* no expression makes a larger value */
 };
@@ -28,8 +29,9 @@ enum sql_ksql_rule {
 struct sql_value {
     enum sql_kind kind;
     union {
-        int32_t scale; /* of a DECIMAL */
-        /* For a DOUBLE: the rule of ksqlDB that gave an aggregate this value. It isn't compared or stored. */
+        int32_t scale; /* for a DECIMAL: the number of digits after the point */
+        /* For a DOUBLE that is an aggregate's result: the deviation of ksqlDB from standard SQL that has led
+         * to this value, if any. The field is neither compared nor stored. */
         enum sql_ksql_rule rule;
     };
     union {

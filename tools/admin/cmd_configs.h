@@ -25,6 +25,6 @@ const struct DescribeConfigsResponse_DescribeConfigsResult *configs_described(st
  * error. */
 bool configs_send_changes(struct tool *t, struct client_route route, int8_t type, const char *name,
                           const struct properties *add, const struct properties *remove);
-/* If --entity-type is users, clients or ips, runs the whole command and returns true. Otherwise returns
- * false. */
+/* Runs `weir configs` for quotas and passwords: if --entity-type is users, clients or ips, runs the whole
+ * command and returns true. Otherwise returns false, and the caller runs the command. */
 bool configs_handle_client_entities(struct tool *t);

@@ -8,7 +8,8 @@
 #include "bucket/sweep/forgotten.h"
 #include "tools/backup/source.h"
 
-/* Returns NULL if taking the forgotten tiered records `f` back would replace no other records. Otherwise
- * returns a phrase for a message, which says why other records may be replaced. `image` must contain the
- * records' topic. */
+/* `f` describes tiered records that the bucket has, but that the cluster's metadata no longer lists. Checks,
+ * by asking the partition's leader, whether listing them again would replace other records at the same
+ * offsets. Returns NULL if not. Otherwise returns a phrase for a message, which says why other records may be
+ * replaced. `image` is the metadata, and must contain the records' topic. */
 const char *overlap_find(struct backup_source *s, const struct image *image, const struct forgotten_tier *f);

@@ -27,7 +27,7 @@ struct backup_settings {
 /* Adds to `to` the bucket's settings from the file `path`, unless `path` is NULL. Then adds the values of
  * `flag`, such as --set. */
 bool backup_add_settings(struct tool *t, const char *path, const char *flag, struct backup_settings *to);
-/* Adds the settings that the flags of FLAGS_BUCKET give. */
+/* Adds to `to` the bucket's settings that the flags --bucket, --config and --set give. */
 bool backup_add_source_settings(struct tool *t, struct backup_settings *to);
 struct config *backup_load_settings(struct tool *t, const struct backup_settings *settings);
 /* Like bucket_open(), but requests keep waiting for minutes while the S3 server is overloaded or restarts,

@@ -28,10 +28,12 @@ struct verification {
     void (*on_progress)(struct verification *v);
     int64_t bytes; /* the size of the intact batches that have been read so far */
 };
-/* Neither of these two functions checks the restore point's metadata snapshot. Losses go to v->on_loss; a
- * returned error means that the bucket can't be asked. */
-/* Downloads and checks every byte. */
+/* Neither verify_records() nor verify_objects_exist() checks the restore point's metadata snapshot. Both call
+ * v->on_loss for records that are missing or damaged. A returned error means that the bucket can't be
+ * asked. */
+/* Downloads all records of the restore point, and checks every byte. Calls v->on_loss for records that are
+ * missing or damaged. */
 enum err verify_records(struct verification *v, const struct restore_point *point);
-/* Checks only that the point's objects exist, and downloads no records. The loss that is reported for a
- * partition spans from its first to its last lost offset. */
+/* Checks only that the restore point's objects exist in the bucket, and downloads no records. For a partition
+ * with missing objects, v->on_loss gets one range, from the first to the last missing offset. */
 enum err verify_objects_exist(struct verification *v, const struct restore_point *point);

@@ -27,5 +27,6 @@ struct command {
 /* Finds the command, parses its flags and runs it. If t->running is true afterwards, the command has started
  * event loops, and the caller has to run those loops until they end. */
 void command_run(struct tool *t, int argc, char **argv);
-/* Call this after the command has ended: sets t->exit to the code that scripts and monitoring systems expect. */
+/* Adjusts t->exit, after the command has ended, to the code that scripts and monitoring systems expect. For
+ * example, under the name of one of Kafka's scripts, wrong arguments give 1 instead of 2. */
 void command_set_exit_code(struct tool *t);

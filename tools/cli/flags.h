@@ -56,9 +56,10 @@ struct flags {
  * of positional arguments. On an error, returns false and writes a message to `why`. */
 bool flags_parse(struct flags *f, const struct flag *rows, int argc, char **argv, int rest_max,
                  struct arena *a, struct bytes *why);
-/* For these functions, `name` must be a flag in the table. */
+/* Returns true if the user has given the flag. Here, and for flag_text(), flag_number() and flag_list(),
+ * `name` must be one of the command's flags. */
 bool flag_given(const struct flags *f, const char *name);
-/* Returns NULL if the flag wasn't given and has no default. */
+/* Returns the flag's value, or else its default. Returns NULL if the flag wasn't given and has no default. */
 const char *flag_text(const struct flags *f, const char *name);
 int64_t flag_number(const struct flags *f, const char *name);
 const struct flag_value *flag_list(const struct flags *f, const char *name);

@@ -55,34 +55,39 @@ struct rows {
     enum rows_format format;
     int width; /* the terminal's width */
     struct json json;
-    VECTOR(struct rows_level) levels; /* the open lists and rows */
-    VECTOR(struct rows_field) fields; /* the fields of the open rows */
-    struct bytes values;              /* the text of these fields */
+    VECTOR(struct rows_level) levels; /* the lists and rows that have been begun, but not ended yet */
+    VECTOR(struct rows_field) fields; /* the fields of the rows that have been begun, but not ended yet */
+    struct bytes values;              /* the text of all values in `fields` */
     struct bytes scratch;
 };
 void rows_init(struct rows *r, struct bytes *out, enum rows_format format, int width);
-void rows_drop(struct rows *r); /* lists and rows may still be open */
+void rows_drop(struct rows *r); /* Frees `r`, even if lists or rows haven't been ended. */
 
-/* Opens a list of rows. If `layout` is NULL, the list prints no text by itself, and its rows may call
- * row_print(). */
+/* Begins a list of output rows, which rows_end() ends. `layout` says how the rows are printed as text. If
+ * `layout` is NULL, the list prints no text by itself, and its rows may call row_print(). */
 void rows_begin(struct rows *r, const char *key, const struct layout *layout);
 void rows_end(struct rows *r);
 void row_begin(struct rows *r, const char *key);
 void row_end(struct rows *r);
 
-void row_text(struct rows *r, const char *key, struct slice text);    /* a null slice gives a null field */
-void row_str(struct rows *r, const char *key, const char *text);      /* NULL gives a null field */
-void row_binary(struct rows *r, const char *key, struct slice bytes); /* see json_bytes() */
+/* Adds a text field to the current row. A null slice gives a null field. */
+void row_text(struct rows *r, const char *key, struct slice text);
+/* Adds a text field to the current row. NULL gives a null field. */
+void row_str(struct rows *r, const char *key, const char *text);
+/* Adds a field whose bytes needn't be UTF-8 to the current row; json_bytes() describes its JSON. */
+void row_binary(struct rows *r, const char *key, struct slice bytes);
 void row_int(struct rows *r, const char *key, int64_t number);
-/* Adds a number, or a null field if `present` is false. */
+/* Adds a number to the current output row, or a null field if `present` is false. */
 void row_optional(struct rows *r, const char *key, bool present, int64_t number);
 void row_number(struct rows *r, const char *key, double number, int digits);
 void row_bool(struct rows *r, const char *key, bool yes);
-/* Adds a list of numbers: an array in JSON, and 1,2,3 in text. If n < 0, the field is null. */
+/* Adds a list of numbers to the current output row: an array in JSON, and 1,2,3 in text. If n < 0, the field
+ * is null. */
 void row_ids(struct rows *r, const char *key, const int32_t *v, int n);
-/* Adds a field whose value is JSON text already. */
+/* Adds to the current output row a field whose value is JSON text already. */
 void row_json(struct rows *r, const char *key, struct slice json);
-/* Adds a field for text output only; JSON omits it. If an earlier field has the same key, templates print this text instead. */
+/* Adds a field to the current output row for text output only; JSON omits the field. If an earlier field has
+ * the same key, templates print this text instead. */
 void row_label(struct rows *r, const char *key, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 
 /* Returns false with --json. Use it only for text that isn't built from rows, such as a screen that is redrawn. */
@@ -91,9 +96,11 @@ static inline bool rows_are_text(const struct rows *r)
     return r->format != ROWS_JSON;
 }
 
-/* Prints the template at once, filled with the fields of the open rows. With JSON output, prints nothing. */
+/* Prints the template at once, with each {key} replaced by that field of the current output row, or of a row
+ * around it. With JSON output, prints nothing. */
 void row_print(struct rows *r, const char *template);
-/* Prints the open row as a one-row table. */
+/* Prints the current output row, which row_begin() has begun, as a table with one row. With JSON output,
+ * prints nothing. */
 void row_print_table(struct rows *r, const struct layout *layout);
 void rows_printf(struct rows *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Returns the buffer to which the caller may append text that JSON output leaves out. */

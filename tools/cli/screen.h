@@ -21,7 +21,9 @@ void screen_print_item(struct tool *t, int indent, const char *mark, const char 
 /* What happens to an action that needs confirmation, when weir can't ask because no person is at a
  * terminal. */
 enum confirm {
-    CONFIRM_REQUIRED, /* the action needs --yes; for the commands and flags that weir adds to Kafka's */
+    /* The action is refused unless --yes is given. This is for the commands and flags that weir adds to
+     * Kafka's. */
+    CONFIRM_REQUIRED,
     /* The action is carried out; for Kafka's commands, because existing scripts run them without --yes. */
     CONFIRM_AT_TERMINAL,
 };

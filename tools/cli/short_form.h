@@ -14,7 +14,8 @@
 #include "tools/cli/flags.h"
 
 bool short_form_exists(const char *command);
-/* As flags_parse(), for a command that has short forms. Sets the flags that the words stand for. */
+/* Parses the command line of a command that also accepts plain words in place of flags, as in `topics create
+ * orders`. Sets the flags that the words stand for, and otherwise works like flags_parse(). */
 bool short_form_parse(struct flags *f, const char *command, const struct flag *rows, int argc, char **argv,
                       struct arena *a, struct bytes *why);
 /* After short_form_parse(): returns true if the topic or group was named by a plain word, and not by a

@@ -14,11 +14,13 @@
 enum padding {
     PAD_BLANKS, /* two blanks between columns */
     PAD_LIST,   /* two blanks between columns, for a table without headings */
-    /* The next three are the formats of Kafka's tools. On a terminal, PAD_BLANKS is used instead. */
+    /* PAD_WIDTHS, PAD_TABS and PAD_EVEN are the formats of Kafka's tools. On a terminal, PAD_BLANKS is used
+     * instead. */
     PAD_WIDTHS, /* one blank between columns; each column has a minimum width, and 0 means no padding */
     PAD_TABS,   /* a tab after each cell */
     PAD_EVEN,   /* all columns are equally wide, and at least as wide as the first column's minimum */
-    /* The next two are for the results of SQL queries, which may be printed in any number of batches. */
+    /* PAD_RULED and PAD_VERTICAL are for the results of SQL queries, which may be printed in any number of
+     * batches. */
     /* Two blanks between columns, and a line below the headings. On a terminal, the headings are repeated if
      * a batch needs other widths. */
     PAD_RULED,

@@ -77,8 +77,8 @@ struct tool {
 void tool_init(struct tool *t, struct io *io, const struct tool_world *world);
 void tool_end(struct tool *t);
 
-/* These three functions print a message to stderr. tool_fail() also ends the command with exit code 1, and
- * tool_usage() with exit code 2. */
+/* tool_fail(), tool_usage() and tool_warn() print a message to stderr. tool_fail() also marks the command as
+ * ended (t->ended) with exit code 1, and tool_usage() with exit code 2. */
 void tool_fail(struct tool *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void tool_usage(struct tool *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void tool_warn(struct tool *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
@@ -126,7 +126,7 @@ void tool_init_client_options(struct tool *t, const char *bootstrap);
 /* After tool_init_client_options(): adds the client settings of a file to t->options, except for the file's
  * addresses. Returns false after printing an error. */
 bool tool_read_client_file(struct tool *t, const char *path);
-void tool_start_net_loop(struct tool *t); /* starts the loops that the client needs */
+void tool_start_net_loop(struct tool *t); /* Starts the event loops that the Kafka client needs. */
 /* Returns a message that says why a request has failed, and what to do. */
 const char *tool_call_error_text(struct tool *t, const struct client_call *call);
 /* Returns the response of a finished call. If the call failed, reports the error by tool_fail() and returns NULL. */
@@ -138,8 +138,8 @@ bool tool_response_check(struct tool *t, const struct client_call *call, bool ma
 const char *tool_first_argument(const struct tool *t);
 /* Formats a broker's error for use in a message: the broker's own text or else a default text, and the error's name. */
 const char *tool_error_text(struct tool *t, int16_t code, struct slice message);
-/* These two functions read a file into t->arena. Call them only on the main thread. They return false after
- * printing an error. */
+/* tool_read_file() reads a file into t->arena, and tool_read_properties() also parses it as properties. Call
+ * them only on the main thread. They return false after printing an error. */
 bool tool_read_file(struct tool *t, const char *path, struct slice *out);
 bool tool_read_properties(struct tool *t, const char *path, struct properties *out);
 /* Reads settings from the file that the flag `file_flag` names, if there is one. Then adds the NAME=VALUE

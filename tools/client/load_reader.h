@@ -13,8 +13,10 @@ struct broker_load {
 };
 
 struct cluster_load {
-    struct broker_load *brokers;        /* has `n_brokers` elements */
-    struct load_rows views[LOAD_VIEWS]; /* each has at most `limit` rows, the busiest first */
+    struct broker_load *brokers; /* has `n_brokers` elements */
+    /* One ranking for each way of splitting up the load, such as by client or by topic. Each has at most
+     * `limit` rows, the busiest first. */
+    struct load_rows views[LOAD_VIEWS];
     struct missing_nodes missing;
     int n_brokers; /* the number of brokers that have responded */
 };

@@ -13,7 +13,9 @@ struct membership {
     struct ids leaving; /* the setting balancer.leaving.brokers */
     bool is_growing;    /* the setting cluster.growing */
 };
-bool membership_read(struct tool *t, struct membership *out); /* works without an active controller */
+/* Reads the settings balancer.leaving.brokers and cluster.growing. This works even without an active
+ * controller. */
+bool membership_read(struct tool *t, struct membership *out);
 /* Adds these brokers to balancer.leaving.brokers, or removes them from it. Other brokers in that list
  * stay. */
 bool membership_set_leaving(struct tool *t, struct ids brokers, bool is_leaving);

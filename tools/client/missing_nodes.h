@@ -21,5 +21,6 @@ bool missing_nodes_check(struct tool *t, struct missing_nodes *m, int32_t node,
 /* Adds to `m` each of the `registered` brokers that the Metadata response `running` doesn't list. */
 void missing_nodes_add_stopped(struct tool *t, struct missing_nodes *m,
                                const struct MetadataResponse *running, const int32_t *registered, int n);
-/* Adds the fields "node" and "reason" to the open row, and returns a sentence such as "node 2 is missing: it is down". */
+/* Reports a node that hasn't responded. Adds the fields "node" and "reason" to the output row that the caller
+ * has begun in t->rows, and returns a sentence such as "node 2 is missing: it is down". */
 const char *missing_node_describe(struct tool *t, const struct missing_node *node);

@@ -31,13 +31,15 @@ struct positions positions_expand_topics(struct tool *t, const struct positions 
                                          const struct MetadataResponse *m);
 
 int position_order(const void *a, const void *b); /* for qsort(): by topic, then by partition */
-void positions_sort(struct positions *s);         /* also removes duplicates */
+/* Sorts the list by topic and partition, and removes duplicates. */
+void positions_sort(struct positions *s);
 /* Finds a partition in a sorted list. Returns NULL if the list lacks it. */
 struct position *positions_find(const struct positions *s, struct slice topic, int32_t partition);
 /* Sets the leader of each partition in a sorted list from the Metadata response. */
 void positions_set_leaders(const struct positions *s, const struct MetadataResponse *m);
 
-/* Special values for the `time` of the functions below. Any other value is a timestamp in ms. */
+/* Special values for the `time` of positions_list_offsets() and positions_try_offsets(). Any other value is a
+ * timestamp in ms. */
 enum {
     POSITION_LATEST = -1,
     POSITION_EARLIEST = -2,

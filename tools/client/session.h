@@ -33,13 +33,13 @@ const struct client_call *session_list_controllers(struct tool *t);
 
 struct arena *session_arena(struct tool *t);
 void *session_request(struct tool *t, int16_t api_key); /* Returns a new request with default values. */
-/* Frees all requests and responses. */
+/* Frees all requests and responses of the session so far. */
 void session_reset_arena(struct tool *t);
 
 /* Sends a request and returns the response. Returns NULL after printing an error. */
 const void *session_send(struct tool *t, struct client_route route, int16_t api_key, const void *in);
-/* These two functions send a Metadata request, which creates no topic. They return the response, or NULL
- * after printing an error. A NULL `name` asks for all topics. */
+/* session_list_brokers() and session_list_topics() send a Metadata request, which creates no topic. They
+ * return the response, or NULL after printing an error. A NULL `name` asks for all topics. */
 const struct MetadataResponse *session_list_brokers(struct tool *t);
 const struct MetadataResponse *session_list_topics(struct tool *t, const char *name);
 /* Returns the URL of a broker's schema registry, allocated in t->arena. Any user may ask for it. Returns NULL
@@ -76,7 +76,8 @@ bool session_retry_if_leader_moved(struct tool *t, int16_t code);
  * and responses, and with the error cleared. */
 void session_restart(struct tool *t, int ms);
 
-/* See client_set_address(). */
+/* Sets the address at which later requests connect to the node. An existing connection to the node stays in
+ * use until it closes. */
 void session_set_node_address(struct tool *t, int32_t node, struct slice host, uint16_t port);
 void session_forget_leaders(struct tool *t); /* forgets the cached partition leaders */
 /* session_watch_node() begins to watch a node. session_has_reconnected() returns true once a new connection
@@ -84,4 +85,4 @@ void session_forget_leaders(struct tool *t); /* forgets the cached partition lea
 void session_watch_node(struct tool *t, int32_t node);
 bool session_has_reconnected(struct tool *t);
 void session_pause(struct tool *t, int ms);
-int64_t session_now(struct tool *t); /* monotonic, in ns */
+int64_t session_now(struct tool *t); /* Returns the monotonic time in nanoseconds. */

@@ -27,18 +27,19 @@
 bool view_read_replicas(struct tool *t, struct view *out);
 bool view_read(struct tool *t, struct view *out);
 bool view_read_all(struct tool *t, struct view *out);
-/* Reads a view while nodes restart. Returns NULL, or the reason for the failure. Unlike the functions above,
- * a failure doesn't end the command. */
+/* Reads the cluster's brokers, partitions, voters and min.insync.replicas into `out`, for a command that
+ * watches nodes restart. Returns NULL, or the reason for the failure. A failure doesn't end the command. */
 const char *view_poll(struct tool *t, struct client_route from, struct view *out);
 
-/* Returns a view that has only the balancer's status. If the request fails, the view has no status, and no
- * error is printed. */
+/* Asks the cluster for the balancer's status, and returns a view (a description of the cluster) that has only
+ * this status. If the request fails, the view has no status, and no error is printed. */
 struct view view_read_balancer(struct tool *t);
 
 /* Queues an ApiVersions request. After session_wait(), view_program_of() tells whether weir or Kafka has
  * responded. */
 struct client_call *view_queue_versions(struct tool *t, struct client_route to);
-/* For a NULL call, the program is unknown. */
+/* Tells from a finished ApiVersions call whether the node runs weir or Kafka. Returns PROGRAM_UNKNOWN if the
+ * call has failed, or `versions` is NULL. */
 enum node_program view_program_of(const struct client_call *versions);
 
 /* Sends DescribeQuorum. The state of the controllers is in topics.v[0].partitions.v[0]. On failure, returns NULL and sets *why,

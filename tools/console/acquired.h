@@ -35,7 +35,8 @@ struct acquired_reader {
 };
 
 struct acknowledgements {
-    /* Each element has a single type of acknowledgement. */
+    /* Ranges of offsets. All offsets of one range are acknowledged with the same type, such as accept or
+     * release. */
     VECTOR(struct ShareAcknowledgeRequest_AcknowledgementBatch);
     enum err err;         /* why a batch couldn't be read, even if it was rejected */
     int64_t error_offset; /* with `err`: the first offset that couldn't be read */

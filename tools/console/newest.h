@@ -30,7 +30,8 @@ struct newest_record {
 struct newest_part {
     int64_t from, to; /* the offsets to read in this round: from <= offset < to; the range may be empty */
     /* private */
-    int64_t begin;     /* no record before this offset can be among the newest */
+    /* No record before this offset can be among the newest N records that are searched for. */
+    int64_t begin;
     int64_t first;     /* records of this round before this offset are read only for their timestamps */
     int64_t oldest_ms; /* the oldest timestamp in the ranges that earlier rounds have read */
     VECTOR(struct newest_record) window;
@@ -40,14 +41,16 @@ struct newest_part {
 
 struct newest {
     VECTOR(struct newest_part) parts;
-    VECTOR(struct newest_record) records; /* at most `wanted`, the oldest first */
+    /* The newest records found so far: at most `wanted`, the oldest first. */
+    VECTOR(struct newest_record) records;
     /* private */
     struct heap *heap;
     int wanted;
     int64_t width; /* how many offsets a round reads of each partition; 0 before the first round */
 };
 
-void newest_init(struct newest *n, struct heap *heap, int wanted); /* wanted > 0 */
+/* Begins a search for the newest `wanted` records. `wanted` must be above 0. */
+void newest_init(struct newest *n, struct heap *heap, int wanted);
 void newest_drop(struct newest *n);
 /* Before the first round: adds a partition that has the offsets from `begin` to before `end`. Neither is negative. */
 void newest_add_partition(struct newest *n, int64_t begin, int64_t end);

@@ -16,7 +16,7 @@ struct dump {
     /* For indexes: `verify` prints only errors, and `sanity` only checks that the offsets increase. */
     bool verify, sanity;
     enum dump_decoder decoder;
-    int64_t max_bytes; /* how much of a log is read */
+    int64_t max_bytes; /* the most bytes that are read of a log file */
     size_t max_record;
     struct codec_cache *codecs;
     struct arena arena; /* memory for the current batch */

@@ -90,7 +90,7 @@ bool is_group_of_command(const struct tool *t, const listed_group *l);
 bool groups_find_coordinators(struct tool *t, struct groups *out);
 /* Like groups_find_coordinators(), and also reads the members and committed offsets of these groups. */
 bool groups_read_details(struct tool *t, struct groups *out);
-/* Returns NULL if the list has no such group. */
+/* Returns the group with this id, or NULL if the list has no such group. */
 struct group *group_named(const struct groups *g, struct slice id);
 /* Finds the group that a response names. Calls tool_fail() and returns NULL if that group wasn't requested. */
 struct group *group_in_response(struct tool *t, const struct groups *g, const struct client_call *call,
@@ -104,12 +104,17 @@ bool coordinator_retry_if_unavailable(struct tool *t, int16_t code);
 /* Like tool_response_or_fail(), but schedules a retry if the coordinator has just stopped: another broker will soon take over. */
 const void *coordinator_response(struct tool *t, const struct client_call *call);
 
-/* These two functions print parts of the output of --describe, for the open row. `none` is the text for an
- * empty assignment. */
+/* Adds a member's assigned partitions `p` as the field `key` to the output row that the caller has begun in
+ * t->rows. In JSON, the field is a list of topics and partitions. In text, the field appears only where a
+ * template names it, and is `none` if `p` is empty. */
 void group_add_assignment_field(struct tool *t, const char *key, const struct positions *p, const char *none);
+/* Prints a table with one line for the group, with these `columns`. The cells come from the output row that
+ * the caller has begun in t->rows. The function adds the fields {address}, of the group's coordinator, and
+ * {count}, of its members. */
 void group_print_state_table(struct tool *t, const struct group *group, const struct column *columns);
 
-/* The two actions that differ for share groups. They are in cmd_share_groups.c. */
+/* share_group_print() prints one share group for --describe. share_group_delete_offsets() runs
+ * --delete-offsets for whole topics of a share group. Both are in cmd_share_groups.c. */
 void share_group_print(struct tool *t, const struct group *group);
 void share_group_delete_offsets(struct tool *t, const char *group, const struct positions *topics);
 
@@ -126,8 +131,8 @@ void share_group_delete_offsets(struct tool *t, const char *group, const struct 
     {"from-file", 0, FLAG_TEXT, "FILE", NULL, NULL, "reset to the offsets in a file that --export has written"}
 /* clang-format on */
 
-/* The actions. */
+/* The actions of the commands for groups, such as --list and --describe. */
 void groups_run_action(struct tool *t);   /* runs the action that the flags name; in cmd_consumer_groups.c */
-void groups_run_list(struct tool *t);     /* cmd_groups.c */
-void groups_run_describe(struct tool *t); /* cmd_groups_describe.c */
-void groups_run_reset(struct tool *t);    /* cmd_groups_reset.c */
+void groups_run_list(struct tool *t);     /* runs --list; in cmd_groups.c */
+void groups_run_describe(struct tool *t); /* runs --describe; in cmd_groups_describe.c */
+void groups_run_reset(struct tool *t);    /* runs --reset-offsets; in cmd_groups_reset.c */

@@ -3,10 +3,13 @@
 #pragma once
 #include "tools/groups/groups.h"
 
-/* Reads a coordinator's response to StreamsGroupDescribe. */
+/* Reads a coordinator's response to StreamsGroupDescribe, and sets `exists`, `state` and `streams` of the
+ * groups in `g` that it describes. */
 void streams_groups_read_response(struct tool *t, const struct groups *g, const struct client_call *call);
-bool streams_groups_read_lags(struct tool *t, const struct groups *g); /* fills group.active */
-void streams_group_print(struct tool *t, const struct group *group);   /* cmd_streams_groups.c */
+/* Fills `active` of each group: the partitions that its active tasks read, with their end offsets and lag. */
+bool streams_groups_read_lags(struct tool *t, const struct groups *g);
+/* Prints one streams group for --describe; in cmd_streams_groups.c. */
+void streams_group_print(struct tool *t, const struct group *group);
 
 /* Returns the group's committed offsets in the application's input topics, without those in its repartition
  * topics. */

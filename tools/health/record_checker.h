@@ -23,7 +23,8 @@ struct record_checker {
     struct heap *heap;
     int32_t partition;
     int64_t *acked; /* for each record, the offset with which it was acknowledged; -1 if there is none */
-    /* For each record, the offset at which the current pass has read it; -1 if not read yet. */
+    /* For each record, the offset at which the current reading of the log (a pass) has found it; -1 if not
+     * found yet. */
     int64_t *seen;
     int64_t n, capacity;
     int64_t last; /* the number of the record that was read last; -1 if none was read */
@@ -38,7 +39,8 @@ void checker_note_written(struct record_checker *j, int64_t n); /* n more record
 void checker_note_acked(struct record_checker *j, int64_t record, int64_t offset);
 /* Notes a record that was read. `record` is -1 if its content matches no record that was written. */
 void checker_note_read(struct record_checker *j, int64_t record, int64_t offset);
-/* Ends a pass, in which the caller has read the log up to `log_end`. Another pass may follow. */
+/* Ends one reading of the log (a pass), which has reached the offset `log_end`. Each acknowledged record that
+ * this pass hasn't found counts as lost. Another pass may follow. */
 void checker_end_pass(struct record_checker *j, int64_t log_end);
 /* Describes the fault, with its offsets. */
 const char *fault_text(struct arena *a, const struct fault *f);

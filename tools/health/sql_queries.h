@@ -7,7 +7,8 @@
 #include "sql/common/report.h"
 #include "tools/client/session.h"
 
-/* Reads the status reports of the persistent queries of all service ids, and adds the queries that need
- * attention to the view `v`. Reports that can't be read are left out. */
+/* Reads and returns the status reports of all persistent SQL queries on the cluster. Adds the queries that
+ * need attention to `v`, the facts from which `weir status` makes its diagnosis. Reports that can't be read
+ * are left out. */
 struct sql_reports sql_queries_survey(struct tool *t, struct view *v);
 void sql_queries_print(struct tool *t, const struct sql_reports *reports);

@@ -105,15 +105,16 @@ bool lab_node_start(struct lab *lab, struct lab_node *node);
 /* Shuts down these nodes. The nodes that aren't controllers stop first, because a clean shutdown needs the
  * controllers. */
 bool lab_stop(struct lab *lab, struct lab_node *const *nodes, int n);
-/* Sets t->options for a session with the cluster. */
+/* Sets the client options lab->t->options, so that the command can connect to this test cluster. */
 bool lab_init_client_options(const struct lab *lab);
 /* Waits until every node that is running at the time of the call serves clients. The function keeps waiting
  * for a node that is suspended meanwhile, because a debugger or a sanitizer suspends a process for a moment,
  * also just before the process ends with an error. */
 bool lab_wait_until_ready(struct lab *lab);
 
-const char *lab_node_roles(const struct lab_node *n); /* as in process.roles */
-const char *lab_bootstrap(const struct lab *lab);     /* HOST:PORT,… of all brokers */
+/* Returns the node's roles, as in the setting process.roles. */
+const char *lab_node_roles(const struct lab_node *n);
+const char *lab_bootstrap(const struct lab *lab); /* HOST:PORT,… of all brokers */
 /* Returns the URL of the node's status page, according to the node's settings, or NULL if the node has no
  * such page. */
 const char *lab_status_page(const struct lab *lab, const struct lab_node *n);

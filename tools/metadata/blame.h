@@ -16,7 +16,8 @@ struct meta_target {
     int32_t broker; /* the word as a broker id; -1 if the word isn't a number */
 };
 struct meta_target meta_target(const char *word);
-/* `partition` is a name such as "orders-0". */
+/* Returns true if the user's word `t` names this partition, such as "orders-0", or the partition's topic. */
 bool meta_targets_partition_name(const struct meta_target *t, const char *partition);
-/* True if the record affects the target. `i` is the image before the record. */
+/* Returns true if the metadata record affects the topic, partition, broker or setting that `t` names. `i` is
+ * the cluster's metadata before the record is applied. */
 bool meta_record_affects(const struct meta_target *t, const struct image *i, const struct meta_record *r);

@@ -25,7 +25,8 @@ bool meta_open(struct tool *t, struct meta_location *out);
 int meta_index_after_path(const struct tool *t);
 /* Parses an offset or a time from the command line. Returns false after printing an error. */
 bool meta_point(struct tool *t, const char *text, struct meta_point *out);
-/* Adds the fields of a change to the open row. Templates can print its description as {words}. */
+/* Adds the fields of a change of the metadata (kind, subject, what, before and after) to the output row that
+ * the caller has begun. Templates for text output can print the change's description as {words}. */
 void meta_add_change_fields(struct rows *r, const struct meta_change *c);
 /* Describes the position of the image's last record: "offset 45, epoch 2, 2026-11-21T10:15:02.123Z", or "before the first record". */
 const char *meta_image_position(const struct image *i, struct arena *a);

@@ -9,7 +9,8 @@
 void meta_json_feature(struct json *j, const char *name, const struct image_feature *f);
 void meta_json_broker(struct json *j, const char *name, const struct image_broker *b);
 void meta_json_controller(struct json *j, const char *name, const struct image_controller *c);
-void meta_json_owner(struct json *j, struct slice owner); /* writes nothing if the owner is unknown */
+/* Writes the JSON member "owner", or nothing if `owner` is empty. */
+void meta_json_owner(struct json *j, struct slice owner);
 void meta_json_partition(struct json *j, const char *name, const struct image *i,
                          const struct image_partition *p);
 void meta_json_config(struct json *j, const char *name, const struct image_config *c);

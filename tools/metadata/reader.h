@@ -18,7 +18,7 @@ struct meta_item {
     int32_t epoch;
     bool first, last; /* the record is the first, or the last, of its batch */
     bool is_control;
-    struct slice key, value;       /* as stored */
+    struct slice key, value;       /* the record's bytes, as they are stored */
     struct record_message message; /* the decoded value, unless is_control */
 };
 
@@ -34,7 +34,8 @@ struct meta_reader {
     bool torn;       /* the error is that a file ends inside a batch */
     const char *why; /* the error message; NULL if there was no error */
 };
-/* The reader takes ownership of `source`. */
+/* Prepares `r` for reading the metadata records in the batches of `source`. The reader takes ownership of
+ * `source`. */
 void meta_reader_open(struct meta_reader *r, struct tool *t, struct meta_source *source);
 /* Reads the next record. Returns false at the end, or after an error, which is then in r->why. */
 bool meta_reader_next(struct meta_reader *r, struct meta_item *out);

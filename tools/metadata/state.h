@@ -12,12 +12,14 @@
 struct meta_state {
     struct free_list free_list;
     struct image *draft;
-    bool header, footer; /* a checkpoint's header or footer was read */
-    int64_t header_ms;   /* the time of the checkpoint's last record */
+    bool header, footer; /* a snapshot file's header record, or its footer record, was read */
+    /* The time of the last metadata record that the snapshot file includes, from its header. */
+    int64_t header_ms;
 };
 void meta_state_init(struct meta_state *s, struct heap *h);
 void meta_state_drop(struct meta_state *s);
-/* Applies the item to the image. Returns NULL, or a message that says why the item is invalid. */
+/* Applies one metadata record to the metadata in `s`. Returns NULL, or a message that says why the record is
+ * invalid. */
 const char *meta_state_apply(struct meta_state *s, const struct meta_item *i, struct arena *a);
 /* Returns the current image, without the records of a metadata transaction that hasn't ended. The caller
  * releases the image by image_unref(…, &s->free_list) before meta_state_drop(). More items may be applied

@@ -18,8 +18,9 @@ struct meta_walk {
     struct meta_item held; /* a record that has been read, but not applied yet */
     bool holds, ended;
 };
-/* Begins a walk at the newest checkpoint (snapshot file) that isn't after `point`. With `oldest`, the walk
- * begins as early as the files allow. Damaged checkpoints are skipped with a warning. */
+/* Prepares `w` for replaying the metadata log, from the newest checkpoint (snapshot file) that isn't after
+ * the offset or time `point`. With `oldest`, the replay begins as early as the files allow. Damaged
+ * checkpoints are skipped with a warning. */
 bool meta_walk_open(struct meta_walk *w, struct tool *t, const struct meta_location *place,
                     struct meta_point point, bool oldest);
 /* Returns the next record up to `point`, without applying it. Returns NULL if there is no such record, or
@@ -28,10 +29,11 @@ bool meta_walk_open(struct meta_walk *w, struct tool *t, const struct meta_locat
 const struct meta_item *meta_walk_peek(struct meta_walk *w, struct meta_point point);
 /* Applies the record that meta_walk_peek() has returned. Returns false after printing an error. */
 bool meta_walk_apply(struct meta_walk *w);
-/* Applies all records up to `point`, and returns the image. Returns NULL after printing an error. */
+/* Applies all metadata records up to the offset or time `point`, and returns the metadata as it was then.
+ * Returns NULL after printing an error. */
 struct image *meta_walk_to(struct meta_walk *w, struct meta_point point);
 void meta_walk_close(struct meta_walk *w);
 
-/* Loads a checkpoint into an empty state. Returns NULL, or a message that says why the checkpoint isn't
- * complete. */
+/* Loads a checkpoint (a snapshot file of the metadata) into the empty state `s`. Returns NULL, or a message
+ * that says why the checkpoint isn't complete. */
 const char *meta_load_checkpoint(struct tool *t, const struct meta_file *f, struct meta_state *s);

@@ -41,7 +41,8 @@ struct migration_node {
     bool has_damage, moves_between_dirs;
     const char *refusal;                        /* why TLS or the login has failed; NULL if neither has */
     const struct ApiVersionsResponse *versions; /* NULL if the node hasn't responded */
-    /* NULL if the node hasn't responded to DescribeConfigs, or has refused the request. */
+    /* The node's settings. NULL if the node hasn't responded to DescribeConfigs, or has refused the
+     * request. */
     const struct DescribeConfigsResponse_DescribeConfigsResult *settings;
 };
 
@@ -49,7 +50,8 @@ struct migration {
     bool uses_zookeeper; /* if true, the other fields aren't filled */
     struct view view;    /* has no brokers if only the controllers were asked */
     VECTOR(struct migration_node) nodes;
-    /* The flags that reach the cluster, each after a blank, for the commands that the advice prints. */
+    /* The command-line flags for connecting to this cluster, each after a blank. They are appended to the
+     * commands that the user is advised to run. */
     const char *flags;
 };
 

@@ -43,12 +43,13 @@ void obstacle_add(struct obstacles *o, enum obstacle_level level, struct subject
                   const char *what, ...) __attribute__((format(printf, 5, 6)));
 int obstacles_count(const struct obstacles *o, enum obstacle_level level);
 
-/* Each obstacles_of_…() function adds the obstacles that it finds to `o`. */
+/* Each obstacles_of_…() function looks for things that hinder a migration from Kafka to weir, and adds them
+ * to `o`. */
 void obstacles_of_cluster(struct obstacles *o, const struct migration *m);
 void obstacles_of_topic(struct obstacles *o,
                         const struct DescribeConfigsResponse_DescribeConfigsResult *topic);
-/* Adds the obstacles among a node's groups and transactions. `groups` or `transactions` is NULL if that
- * request has failed. */
+/* Adds to `o` what hinders a migration from Kafka to weir among a node's groups and transactions. `groups` or
+ * `transactions` is NULL if that request has failed. */
 void obstacles_of_coordinators(struct obstacles *o, const struct migration_node *n,
                                const struct ListGroupsResponse *groups,
                                const struct ListTransactionsResponse *transactions);
@@ -56,6 +57,6 @@ void obstacles_of_coordinators(struct obstacles *o, const struct migration_node 
  * reports. It returns false if the node isn't in KRaft mode, in which case nothing else is worth checking. */
 struct properties;
 bool obstacles_of_file(struct obstacles *o, const struct properties *file);
-/* Adds the obstacles in `words`, the command line of Kafka's JVM. `kafka_opts` is the value of KAFKA_OPTS
- * that weir will get, and may be NULL. */
+/* Adds to `o` what hinders a migration to weir in `words`, the command line of Kafka's JVM. `kafka_opts` is
+ * the value of KAFKA_OPTS that weir will get, and may be NULL. */
 void obstacles_of_jvm(struct obstacles *o, const char *const *words, int n, const char *kafka_opts);

@@ -21,7 +21,8 @@ struct config *storage_load_config_from_flags(struct tool *t);
 int storage_dirs(struct tool *t, const struct config *c, const char ***out);
 
 struct storage_plan {
-    /* If NULL, the id of the directories that are formatted already, or else a random id. */
+    /* The cluster id to format with. If NULL, the id of the directories that are formatted already is used,
+     * or else a random id. */
     const char *cluster_id;
     bool again;                       /* skip directories that are already formatted */
     struct initial_features features; /* the feature levels of a new cluster */
@@ -42,7 +43,8 @@ struct quorum_settings;
 struct file *storage_lock_controller(struct tool *t, const struct config *c, struct quorum_settings *out);
 /* Writes a random UUID whose text never begins with '-'. */
 void storage_random_uuid(struct tool *t, char text[]);
-/* These two functions print the feature levels of --release-version, and the features that each --feature
- * depends on. `weir storage` and `weir features` share them. */
+/* storage_print_version_mapping() prints the feature levels of --release-version.
+ * storage_print_feature_dependencies() prints the features that each --feature depends on. `weir storage` and
+ * `weir features` share both functions. */
 void storage_print_version_mapping(struct tool *t);
 void storage_print_feature_dependencies(struct tool *t);

@@ -12,7 +12,8 @@ const char *assignments_text(struct tool *t, const struct assignments *s);
  * "log_dirs". A function returns false after printing an error. ---- */
 
 bool dirs_throttle_moves(struct tool *t, const struct assignments *target, int64_t rate);
-/* Starts the moves. Retries until --timeout, because a replica that is being moved to a broker may not exist there yet. */
+/* Starts moving replicas to the log directories that `target` names. Retries until --timeout, because a
+ * replica that is being moved to a broker may not exist there yet. */
 bool dirs_start_moves(struct tool *t, const struct assignments *target);
 bool dirs_cancel_moves(struct tool *t, const struct view *v, const struct assignments *target);
 /* Prints the state of each move between log directories. Returns true if at least one move is still in

@@ -16,7 +16,7 @@
 
 int drain_count_replicas(const struct view *v, struct ids brokers);
 /* Has all replicas moved off the brokers, and waits until that is done. If the cluster has a balancer, the
- * caller must have marked the brokers as leaving. If another command removes such a mark meanwhile, the
- * function fails, and makes the deadline of `w` expire. `costs_racks` says that the moves leave some
- * partition in fewer racks. */
+ * caller must have added the brokers to the setting balancer.leaving.brokers. If another command removes one
+ * of them from that setting meanwhile, the function fails, and makes the deadline of `w` expire.
+ * `costs_racks` says that the moves leave some partition in fewer racks. */
 bool drain_until_empty(struct tool *t, struct ids brokers, bool costs_racks, struct waiting *w);

@@ -22,12 +22,14 @@ bool waiting_continue(struct tool *t, struct waiting *w, const char *what);
 /* Ends the display of progress. Call it before any other output. */
 void waiting_end(struct tool *t, struct waiting *w);
 
-/* Returns, for each partition of the target, the brokers that send and those that receive its records. */
+/* Returns, for each partition that the reassignment `target` moves, the brokers that send and those that
+ * receive its records. */
 struct copy *moves_list_copies(struct tool *t, const struct view *v, const struct assignments *target,
                                int *n);
 /* Limits the copying to `rate` bytes per second, by the settings (leader|follower).replication.throttled.(replicas|rate). */
 bool moves_throttle(struct tool *t, const struct view *v, const struct assignments *target, int64_t rate);
-/* The settings of a broker that limit the copying. */
+/* The number of a broker's settings that limit the rate of copying replicas; `throttle_rates` has their
+ * names. */
 enum { THROTTLE_RATES = 3 };
 extern const char *const throttle_rates[THROTTLE_RATES];
 /* Removes the replication throttle settings from the topics of `target` and from all live brokers. */

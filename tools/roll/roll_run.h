@@ -25,8 +25,8 @@ struct roll_options {
     void *arg;
 };
 
-/* Starts a session with t->options. roll_run() does so itself if there is no session yet. Returns false after
- * printing an error. */
+/* Connects to the cluster with the client options t->options. roll_run() does so itself if the command isn't
+ * connected yet. Returns false after printing an error. */
 bool roll_connect(struct tool *t);
 void roll_run(struct tool *t, const struct roll_options *o);
 /* If --exec was given, makes the roll restart nodes with that shell command. `command` has the words after

@@ -34,6 +34,6 @@ struct record_decoder;
 /* Creates a decoder. `get_registry` is called only when a record first needs a schema. */
 struct record_decoder *record_decoder_new(struct heap *heap,
                                           struct registry_client *(*get_registry)(void *arg), void *arg);
-void record_decoder_drop(struct record_decoder *d); /* `d` may be NULL */
+void record_decoder_drop(struct record_decoder *d); /* Frees the decoder. `d` may be NULL. */
 /* Decodes one key or value. The result is allocated in the arena. */
 struct decoded record_decoder_run(struct record_decoder *d, struct record_part part, struct arena *a);

@@ -12,7 +12,8 @@
 struct ui_commands {
     struct tool *tool;
     int n_stopping; /* the number of commands whose connections have closed, but that still run */
-    /* A message that is returned to its sender when the last of those commands ends; may be NULL. */
+    /* While the server shuts down: a message that is returned to its sender when `n_stopping` falls to 0. May
+     * be NULL. */
     struct msg *stopped;
 };
 

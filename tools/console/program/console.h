@@ -88,7 +88,8 @@ bool console_read_file(struct console *c, const char *path, struct slice *out);
  * earlier one. console_conf_end() reads the config file and the properties that the flags name. Each function
  * returns false after console_fail(). */
 bool console_conf_begin(struct console *c);
-/* `name` is Kafka's name for the setting. */
+/* Sets one setting of librdkafka in c->conf. `name` is the setting's name in Kafka's Java clients. Returns
+ * false after console_fail(). */
 bool console_conf_set(struct console *c, const char *name, const char *value);
 /* Sets the setting `name` to the value of `flag`, if that flag was given. */
 bool console_conf_set_from_flag(struct console *c, const char *name, const char *flag);
@@ -116,7 +117,8 @@ const struct rd_kafka_metadata *console_fetch_metadata(struct console *c, const 
 
 /* Returns the client of the schema registry. Call it after console_conf_end(). */
 struct registry_client *console_registry(struct console *c);
-void console_start_decoding(struct console *c); /* sets c->decoder */
+/* Creates c->decoder, which turns records with a schema into JSON. */
+void console_start_decoding(struct console *c);
 /* Frees the registry's client and c->decoder. If the lookup of a host name hangs, the process ends with
  * `exit_code` instead. */
 void console_close_registry(struct console *c, int exit_code);
@@ -139,11 +141,12 @@ struct feed {
     } * parts;
     int n_parts;
 };
-/* Starts consuming. `partition` -1 means all partitions. `offset` is as in librdkafka, and is ignored in a
- * group. */
+/* Starts consuming `topic`, or the topics that match the pattern `include`. `partition` -1 means all
+ * partitions. `offset` is where to begin, as in librdkafka, and is ignored in a consumer group. */
 bool feed_open(struct console *c, struct feed *f, const char *topic, const char *include, int32_t partition,
                int64_t offset);
-/* As feed_open(), but without a group no partition is read until feed_start(). */
+/* Chooses the partitions to consume, as feed_open() does. But without a consumer group, no partition is read
+ * until feed_start() is called for it. */
 bool feed_select(struct console *c, struct feed *f, const char *topic, const char *include,
                  int32_t partition);
 bool feed_start(struct console *c, struct feed *f, struct feed_part *part, int64_t offset);
@@ -158,4 +161,5 @@ ssize_t feed_read(struct console *c, struct feed *f, int wait_ms, rd_kafka_messa
 /* Returns false if the message is no record: it marks the end of a partition, or is an error, which this
  * function reports by console_fail(). */
 bool feed_is_record(struct console *c, const rd_kafka_message_t *m);
-void feed_close(struct console *c, struct feed *f); /* commits and leaves the group */
+/* Stops consuming. A member of a group commits its offsets, and leaves the group. */
+void feed_close(struct console *c, struct feed *f);

@@ -9,7 +9,8 @@
  * console_create_client(). The function doesn't connect: the first call that needs a broker connects, and
  * fails with a retriable error if no broker responds. Returns NULL after console_fail(). */
 struct sql_cluster *sql_cluster_open(struct console *console);
-/* Close the handle's readers and writers first. `c` may be NULL. */
+/* Closes the handle that sql_cluster_open() has returned. Close the handle's readers and writers first. `c`
+ * may be NULL. */
 void sql_cluster_close(struct sql_cluster *c);
 
 /* ---- for the files that implement readers and writers ---- */
@@ -31,8 +32,8 @@ struct sql_cluster {
     atomic_bool is_interrupted;
     rd_kafka_t *group_client;         /* NULL until it is first needed */
     struct sql_schema_cache *schemas; /* NULL until a schema is first cached */
-    /* The user of sql_cluster_work_for(), as a name and as an HTTP header; NULL if the server itself is
-     * charged. */
+    /* The user whose quotas are charged for this handle's requests (sql_cluster_work_for()), as a name and as
+     * an HTTP header. NULL if the server itself is charged. */
     char *payer, *payer_header;
     /* How long each user is throttled by its quota; shared with all handles from sql_cluster_fork(). */
     struct sql_waits *waits;
@@ -60,11 +61,13 @@ bool sql_fail_request(struct sql_cluster *c, struct sql_error *e, const char *ac
                       rd_kafka_resp_err_t err, const char *text);
 /* Returns the timeout for the next attempt of a request that began at `began_us`. */
 int sql_attempt_ms(int64_t began_us);
-/* Call it after an attempt has failed with `e`. Waits for the back-off, and returns true if the caller should
- * try again. May replace `e`, for example after an interruption. */
+/* Decides whether to repeat a request that first began at `began_us`, and has just failed with `e`. Waits for
+ * the back-off, and returns true if the error is retriable and the timeout isn't over. May replace `e`, for
+ * example after an interruption. */
 bool sql_should_retry(struct sql_cluster *c, int64_t began_us, struct sql_error *e);
 struct sql_idle_writers *sql_idle_writers_new(struct heap *heap);
 void sql_idle_writers_drop(struct sql_idle_writers *idle);
 void sql_close_group_client(struct sql_cluster *c);
 bool sql_is_denial(rd_kafka_resp_err_t err);
-bool sql_is_unknown_partition(rd_kafka_resp_err_t err); /* also true for an unknown topic */
+/* Returns true if the error says that a partition or a topic is unknown. */
+bool sql_is_unknown_partition(rd_kafka_resp_err_t err);

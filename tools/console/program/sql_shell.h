@@ -20,9 +20,9 @@ struct sql_shell {
 bool sql_shell_execute(struct sql_shell *shell, struct slice text, struct sql_output *output,
                        struct sql_error *e);
 
-/* These two functions run statements, print the results, and return an exit code. An interruption is the
- * normal end of a push query or a persistent query, and a failure for all other statements. For a file, the
- * code is EXIT_AGAIN if a later try may succeed. */
+/* sql_shell_run() and sql_shell_run_file() run the statements of a text or a file, print the results, and
+ * return an exit code. An interruption is the normal end of a push query or a persistent query, and a failure
+ * for all other statements. For a file, the code is EXIT_AGAIN if a later try may succeed. */
 int sql_shell_run(struct sql_shell *shell, struct slice text);
 int sql_shell_run_file(struct sql_shell *shell, const char *path); /* a NULL `path` means stdin */
 

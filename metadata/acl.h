@@ -44,8 +44,8 @@ enum acl_resource {
 enum acl_pattern { ACL_ANY_PATTERN = 1, ACL_MATCH, ACL_LITERAL, ACL_PREFIXED };
 enum acl_permission { ACL_ANY_PERMISSION = 1, ACL_DENY, ACL_ALLOW };
 
-/* These return Kafka's name for a value of the four enums above, such as "READ", "TOPIC", "LITERAL" or
- * "ALLOW". They return NULL for an unknown number. */
+/* These four functions return Kafka's name for an ACL's operation, resource type, pattern type or permission,
+ * such as "READ", "TOPIC", "LITERAL" or "ALLOW". They return NULL for an unknown number. */
 const char *acl_operation_name(int number);
 const char *acl_resource_name(int number);
 const char *acl_pattern_name(int number);
@@ -56,8 +56,8 @@ struct principal {
     struct slice type;
     struct slice name;
     bool by_token; /* the client has logged in with a delegation token */
-    /* True only in the constant principal_broker, with which this broker acts itself. No login and no message
-     * can set it. */
+    /* True only in the constant principal_broker, the identity that this broker uses for its own actions. No
+     * login and no message can set this field. */
     bool is_this_broker;
 };
 struct slice principal_join(struct slice type, struct slice name, struct arena *a);
@@ -93,7 +93,8 @@ enum acl_result {
     ACL_DENIED
 };
 enum acl_result acl_decide(const struct image *i, const struct acl_question *q);
-/* Returns true if the client may do q->operation to at least one resource of the type. q->name is ignored. */
+/* Returns true if the ACLs allow the client q->who to do q->operation to at least one resource of the type
+ * q->type. q->name is ignored. */
 bool acl_allows_some(const struct image *i, const struct acl_question *q);
 /* Returns true if the resource has an ACL, for any principal. */
 bool acl_exists(const struct image *i, enum acl_resource type, struct slice name);

@@ -36,20 +36,22 @@ struct own_moves {
     VECTOR(struct own_move);
 };
 
-/* Returns the value of the setting balancer.moves, which is empty or null if no move is listed. */
+/* Returns the value of the setting balancer.moves, which lists the reassignments that the balancer has begun.
+ * The value is empty or null if there are no such reassignments. */
 struct slice own_moves_text(const struct image *image);
 /* Parses a value of balancer.moves. Returns at most OWN_MOVES_MAX moves. */
 struct own_moves own_moves_decode(struct arena *a, struct slice text);
 /* Returns the value of balancer.moves that lists these moves, or a null slice if there are no moves. */
 struct slice own_moves_encode(struct arena *a, struct own_moves moves);
-/* Returns true while the move's partition is being reassigned from m->from to m->to, with no other change
- * (invariant 2). */
+/* Returns true while the partition of the balancer's move `m` is being reassigned from broker m->from to
+ * broker m->to, with no other change of its replicas (invariant 2 at the head of this file). */
 bool own_move_is_running(const struct image *image, const struct own_move *m);
-/* Returns true if a running move is copying records. Returns false if the move only waits, because its
- * partition has no leader, or because its new replica already has every committed record. */
+/* Returns true if the balancer's running move `m` (a reassignment of one replica) is copying records. Returns
+ * false if the move only waits, because its partition has no leader, or because its new replica already has
+ * every committed record. */
 bool own_move_is_copying(const struct image *image, const struct own_move *m);
-/* Returns true if the balancer has begun the partition's current reassignment, that is, if balancer.moves
- * lists it. */
+/* Returns true if the balancer, and not an operator, has begun the partition's current reassignment. That is
+ * so if the setting balancer.moves lists the reassignment. */
 bool own_move_find(const struct image *image, const struct record_partition *p);
 
 struct ids leaving_brokers_decode(struct slice text, int32_t to[LEAVING_BROKERS_MAX]);
@@ -73,8 +75,8 @@ struct balancing_step {
 struct balancing {
     VECTOR(struct balancing_step) steps; /* at most BALANCING_STEPS_MAX */
     int copies_max;                      /* no move begins while this many moves are copying records */
-    /* A broker to unregister, or -1. It is unregistered only if it is listed as leaving, is fenced, and has
-     * no replicas. */
+    /* The id of a broker to unregister, or -1. The broker is unregistered only if balancer.leaving.brokers
+     * lists it, and it is fenced and has no replicas. */
     int32_t retired;
 };
 
@@ -85,11 +87,13 @@ struct balancing_done {
     bool has_unregistered;
 };
 
-/* Writes a record that sets balancer.moves to `moves`, unless the setting already has that value in `tip`. */
+/* Adds a metadata record to `o` that sets balancer.moves to `moves`. Adds no record if the setting already
+ * has that value in `tip`, the newest metadata. */
 void own_moves_emit(const struct image *tip, struct own_moves moves, struct ctl_out *o);
 
-/* Carries out one round of the balancer. Takes the planned steps that are still safe, and removes the
- * outdated entries of balancer.moves and balancer.holds. A partition gets its preferred leader when its
- * replicas are reordered, and when its move has finished. `in` is a struct balancing, and `out` is a zeroed
+/* Writes the metadata records for one round of the balancer's plan. Carries out the planned reassignments and
+ * leader changes that are still safe, and removes the outdated entries of the settings balancer.moves and
+ * balancer.holds. A partition's preferred leader is elected when the plan reorders the partition's replicas,
+ * and when the partition's reassignment has finished. `in` is a struct balancing, and `out` is a zeroed
  * struct balancing_done. */
 void decide_balancing(const struct image *tip, const void *in, void *out, struct ctl_out *o);

@@ -22,7 +22,8 @@
 #pragma once
 #include "metadata/image.h"
 
-/* The most damaged replicas, and the most unverified replicas, that one heartbeat can list. */
+/* The most damaged replicas, and the most unverified replicas, that one heartbeat can list. A replica is
+ * unverified while nothing proves that its log is complete. */
 enum { DAMAGED_REPLICAS_MAX = 1000, UNVERIFIED_REPLICAS_MAX = 1000 };
 
 /* How well a replica can serve its partition, from best to worst. */
@@ -30,8 +31,8 @@ enum replica_health {
     HEALTH_GOOD,
     HEALTH_DAMAGED,  /* the replica accepts appends, but can't serve some of its records */
     HEALTH_BLOCKING, /* a damaged leader whose follower can't catch up without the damaged records */
-    /* Another replica can't fetch from this replica's broker, and this replica's broker is blamed for
-     * that. */
+    /* Another replica can't fetch from this replica's broker, and the controller blames this replica's broker
+     * for the failure (the head of this file says how). */
     HEALTH_CUT_OFF,
     /* The replica is offline, its log directory is full or hangs, or its broker's first health report is
      * overdue. */
@@ -54,7 +55,8 @@ struct broker_health;
 
 struct broker_health *health_new(struct heap *h);
 void health_drop(struct broker_health *a);
-/* Forgets all reports. Also forgets which brokers exist, until the next health_set_image(). */
+/* Forgets all health reports of the brokers. Also forgets which brokers exist, until the next
+ * health_set_image(). */
 void health_clear(struct broker_health *a);
 
 enum health_news {
@@ -63,20 +65,22 @@ enum health_news {
     NEWS_OF_CUTS,
     NEWS_OF_REPLICAS
 };
-/* Call this with each committed image, to keep the list of registered brokers current. Returns true if the
- * set of active brokers has changed, or the number of a broker's log directories. */
+/* Updates this module's list of registered brokers from the metadata. Call it with each committed image.
+ * Returns true if the set of active brokers (unfenced, and not shutting down) has changed, or if the number
+ * of a broker's log directories has changed. */
 bool health_set_image(struct broker_health *a, const struct image *image);
-/* Stores the health report of a heartbeat, and returns the most urgent kind of change since that broker's
- * previous report. Ignores a heartbeat whose broker epoch isn't the one in the last image. */
+/* Stores the health problems that a broker's heartbeat lists. Returns the most urgent kind of change since
+ * that broker's previous heartbeat. Ignores a heartbeat whose broker epoch differs from the epoch in the
+ * image of the last health_set_image(). */
 enum health_news health_note(struct broker_health *a, const struct BrokerHeartbeatRequest *beat);
-/* Marks each broker that hasn't sent its first report as overdue. The log directories of such a broker count
- * as hanging. */
+/* Marks each broker that hasn't yet sent a health report to this controller as overdue. The controller then
+ * treats the log directories of such a broker as if their disks hung. */
 void health_set_overdue(struct broker_health *a);
 
 /* ---- queries ---- */
 
 bool health_has_problems(const struct broker_health *a);
-/* True if this controller has had no report from the broker yet. */
+/* Returns true if this controller has had no health report from the broker yet. */
 bool health_await_report(const struct broker_health *a, int32_t broker);
 bool health_has_writable_dir(const struct broker_health *a, int32_t broker);
 /* Returns the health of the replica of partition `p` that `broker` keeps in the log directory `dir`. Reads

@@ -82,8 +82,8 @@ struct ctl_rules {
     /* What brokers currently report about their disks and replicas. It may change between the steps of a
      * decision. */
     const struct broker_health *health;
-    /* What brokers currently report about their logs of leaderless partitions. It too may change between
-     * steps. */
+    /* What brokers currently report about their logs of leaderless partitions. The reports may change between
+     * the steps of a decision. */
     const struct reported_logs *logs;
     /* Checks that the resource type has this setting, and that the value is valid. A null value means that
      * the setting is being unset. After an error such as E_INVALID_CONFIG or E_INVALID_REQUEST, `why` has
@@ -92,8 +92,8 @@ struct ctl_rules {
                       struct slice value, char *why, size_t capacity);
     /* True if the setting is a list, for which APPEND and SUBTRACT are allowed. */
     bool (*is_list)(const void *arg, enum config_resource type, struct slice name);
-    /* Returns the value that applies if the resource itself doesn't set one: the static setting, or else the
-     * default. May return null. */
+    /* Returns the value of the setting `name` that applies if the resource itself doesn't set one: the value
+     * from the node's static settings, or else the default. May return a null slice. */
     struct slice (*fallback)(const void *arg, enum config_resource type, struct slice name);
     /* Checks that all `n` settings of a resource are valid in combination. This callback may be NULL. */
     enum err (*check_all)(const void *arg, enum config_resource type, struct slice resource,
@@ -109,9 +109,10 @@ struct ctl_record {
     bool glued; /* true if this record must be in the same batch as the previous record */
 };
 
-/* The user in whose memory account the metadata counts that a decision adds (kinds/owners.c). */
+/* The user who is charged for the memory of the metadata that a request adds, such as a new topic
+ * (kinds/owners.c). */
 struct ctl_user {
-    struct slice name; /* null for the common account, which belongs to no user */
+    struct slice name; /* null if no user is charged; the memory then counts in a common account */
     enum user_rank rank;
 };
 
@@ -129,26 +130,30 @@ struct ctl_out {
     uint8_t seed[16];    /* random bytes, new for each decision; topic ids are made from them */
     uint64_t drawn;
     VECTOR(struct ctl_record) records; /* the records that this step has written; allocated in `work` */
-    /* The step's work other than writing records; 1 is as much as one record. */
+    /* The work that the decision has done in this step, apart from writing records. One unit is as much work
+     * as writing one record. */
     int cost;
-    /* Bytes that reserve_memory() has granted for this step's records. The metadata that the decision reads
-     * doesn't include those records yet. */
+    /* The bytes of memory that reserve_memory() has granted for the records of the decision's current step.
+     * They are counted here because the metadata that the decision reads doesn't include those records
+     * yet. */
     size_t reserved;
     bool no_memory;  /* a change was refused for lack of memory */
-    bool is_restore; /* the decision may store any setting, and use all memory */
+    bool is_restore; /* the decision restores a backup, so it may store any setting, and use all memory */
     /* What a long decision keeps between its steps; allocated in `arena`. */
     void *state;
     bool more; /* the decision isn't finished, and is to be called for another step */
     /* The client's controller_mutation_rate quota; NULL if the client has none. */
     struct quota_spending *quota;
-    /* A decision sets this in its first step if all its records must apply together or not at all, even if
-     * they need several batches. The text says what the records are for, and names the metadata transaction.
-     * Below METADATA_VERSION_BEGIN_END there are no transactions, and each batch applies by itself. */
+    /* NULL, or the name of a metadata transaction (KIP-868), which says what the records are for. A decision
+     * sets this field in its first step if all its records must apply together or not at all, even if they
+     * need several batches. Below METADATA_VERSION_BEGIN_END there are no transactions, and each batch
+     * applies by itself. */
     const char *together;
 };
-/* Returns true if the current step of a long decision has done enough work. The decision must then return.
- * The controller calls the decision again later, with metadata that includes the records written so far.
- * Between the steps, only o->state is kept. */
+/* Lets a long decision (the controller's handling of one request) work in short steps. Returns true if the
+ * current step has done enough work, and the decision's function must now return. The controller calls that
+ * function again later, with metadata that includes the records written so far. Between the steps, only
+ * o->state is kept. */
 static inline bool ctl_pause(struct ctl_out *o)
 {
     o->more = o->records.n + o->cost >= CTL_STEP_MAX;
@@ -175,22 +180,28 @@ struct ctl_request {
     /* The client whose controller_mutation_rate applies; NULL if no quota applies. */
     const struct quota_client *client;
     const uint8_t *client_ip; /* the 16 bytes of the client's IP address */
-    /* For a request that the controller makes itself: the reason; may be NULL. */
+    /* Why the controller has made this request itself, for example why it fences a broker. The text appears
+     * in `weir events`. May be NULL. */
     const char *cause;
     /* The request comes from a client, so it waits behind the requests of nodes. */
     bool of_client;
-    /* The work of reading the request; 1 is as much as writing one record. */
+    /* The work that it takes to read the request. One unit is as much work as writing one metadata record. */
     int cost;
-    /* The changes count against the client's quota, but are never refused for it. */
+    /* If true, the request's changes count against the client's controller_mutation_rate quota, but are made
+     * even if the quota is used up. */
     bool quota_permissive;
-    /* An exhausted quota refuses changes even in old versions of the request, which otherwise are only
-     * delayed. `quota_permissive` overrides this. */
+    /* If true, a request whose controller_mutation_rate quota is used up is refused in every version of the
+     * API. If false, old versions of the request are carried out, and the client is only throttled.
+     * `quota_permissive` overrides this field. */
     bool quota_strict;
     struct arena *arena; /* memory for the response */
-    /* Called when the request has ended. With E_OK, `out` is the response. E_NOT_CONTROLLER means that this
-     * node isn't the active controller. E_NOMEM means that the request's arena has exceeded its memory
-     * allowance: the step that exceeded it writes no records, and a metadata transaction that earlier steps
-     * have begun is aborted. */
+    /* Called when the request has ended. `err` is one of these:
+     * - E_OK: `out` holds the response.
+     * - E_NOT_CONTROLLER: this node isn't the active controller, or no longer is.
+     * - E_NOMEM: the request's arena has exceeded its memory allowance.
+     * - E_UNSUPPORTED_VERSION: the request needs a record that the cluster's metadata.version doesn't allow.
+     * After the last two errors, the step of the decision that failed writes no records. If earlier steps
+     * have begun a metadata transaction, that transaction is aborted. */
     void (*done)(struct ctl_request *r, enum err err);
     /* The controller sets the fields below. */
     enum err err;  /* the result that `done` gets */
@@ -205,7 +216,9 @@ struct ctl_batch {
     int64_t last_offset;
     struct bytes bytes;
     struct image *image; /* the metadata with this batch applied */
-    int slot;            /* 0 .. CTL_FLIGHT_MAX-1; the caller keeps one entry for the quorum for each slot */
+    /* A number from 0 to CTL_FLIGHT_MAX - 1 that no other uncommitted batch has. The caller uses it as an
+     * index into its own array of struct quorum_entry. */
+    int slot;
     bool busy;
 };
 
@@ -215,8 +228,8 @@ struct ctl_ops {
     void (*propose)(void *arg, struct ctl_batch *b);
     void (*random)(void *arg, uint8_t seed[16]);
     void (*no_memory)(void *arg); /* called when a request was refused for lack of memory; may be NULL */
-    /* Called for each record that a decision writes, so that the caller can observe the changes. `before` is
-     * the metadata that the record is about to change. May be NULL. */
+    /* Called for each metadata record that the controller writes for the request `r`, so that the caller can
+     * observe the changes. `before` is the metadata that the record is about to change. May be NULL. */
     void (*record)(void *arg, const struct ctl_request *r, const struct image *before,
                    const struct meta_record *record);
     /* Called when a request is decided, before its records have committed. r->err is set, and the records end
@@ -228,8 +241,8 @@ struct controller;
 struct controller *ctl_new(struct heap *h, const struct ctl_rules *rules, const struct ctl_ops *ops,
                            void *arg);
 void ctl_drop(struct controller *c); /* allowed only while ctl_is_idle() */
-/* Returns the list of memory that old images have left to be freed. Call free_list_free_some(…, 1000) on it
- * when the loop is idle. */
+/* Returns the list of the memory of old metadata images that is still to be freed. When the event loop is
+ * idle, the caller should free a part of it with free_list_free_some(list, 1000). */
 struct free_list *ctl_free_list(struct controller *c);
 
 /* Returns the committed metadata, without the changes of an open metadata transaction. The controller holds a
@@ -243,20 +256,21 @@ void ctl_load_image(struct controller *c, struct image *image);
 /* Tells the controller that this node now leads the quorum, and that the next record gets the offset
  * `next_offset`. */
 void ctl_become_leader(struct controller *c, int32_t epoch, int64_t next_offset);
-/* Tells the controller that the quorum has appended a control batch of its own, so that the controller's next
- * record gets `next_offset`. Don't call this inside a callback. */
+/* Tells the controller that the quorum has appended a control batch of its own to the metadata log, so that
+ * the controller's next record gets the offset `next_offset`. Don't call this inside a callback of the
+ * controller. */
 void ctl_skip_control_batch(struct controller *c, int64_t next_offset);
 void ctl_on_leadership_lost(struct controller *c);
 
 /* Queues the request for a decision. If this node isn't the active controller, the request's `done` may run
  * inside this call. */
 void ctl_submit(struct controller *c, struct ctl_request *r);
-/* Withdraws a submitted request, so that its `done` never runs. Records that the request has already written
- * stay. Returns false if the request is being decided right now: then it isn't withdrawn, and `done` will
- * run. */
+/* Withdraws a submitted request, so that its callback `done` never runs. Metadata records that were already
+ * written for the request stay. Returns false if the controller is in the middle of deciding the request:
+ * then the request isn't withdrawn, and `done` will run. */
 bool ctl_cancel(struct controller *c, struct ctl_request *r);
-/* Decides waiting requests, and proposes at most one batch to the quorum. Returns true if work is left: call
- * it again in another turn of the loop. */
+/* Turns waiting requests into metadata records and responses, and proposes at most one batch of records to
+ * the quorum. Returns true if work is left: then call it again in a later iteration of the event loop. */
 bool ctl_decide_waiting(struct controller *c, int64_t now_ms);
 /* Tells the controller that the metadata log has committed up to `offset`, and sends the responses that
  * waited for that. Returns true if ctl_image() has changed; the caller must then publish the new image. */
@@ -308,15 +322,16 @@ void decide_list_reassignments(const struct image *tip, const void *in, void *ou
  * that knowledge. */
 struct broker_registration {
     const struct BrokerRegistrationRequest *request;
-    /* True if the already registered process still has a session, and a connection for its heartbeats. If
-     * broker_is_restarted() is true, that process was first asked to reconnect, and this field shows whether
-     * it did. */
+    /* True if the process that is already registered under this broker id still has a session, and a
+     * connection for its heartbeats. If the new process has a log directory of the old one
+     * (broker_is_restarted()), the controller has first asked the old process to reconnect, and this field
+     * shows whether it did. */
     bool connected;
     bool session; /* the already registered process has a session, with or without a connection */
 };
 void decide_broker_registration(const struct image *tip, const void *in, void *out, struct ctl_out *o);
-/* Returns true if the request comes from a new process that has one of the log directories of the registered
- * broker `old`. */
+/* Returns true if the registration request comes from a restart of the registered broker `old`: from a new
+ * process that has one of the log directories of `old`. */
 bool broker_is_restarted(const struct image_broker *old, const struct BrokerRegistrationRequest *req);
 
 /* The input of decide_broker_heartbeat(): the request, and what is needed for a controlled shutdown. A broker
@@ -350,14 +365,14 @@ void decide_fence_broker(const struct image *tip, const void *in, void *out, str
 struct balance {
     int32_t max;
     int32_t percent;
-    /* Brokers with this broker epoch or a later one have registered too recently, and get no leaderships yet.
-     * With 0, no broker is left out. */
+    /* Brokers with this broker epoch or a later one have registered too recently to be elected as preferred
+     * leaders. With 0, no broker is left out. */
     int64_t new_from_epoch;
 };
 struct balance_done {
     int32_t elected;
-    /* How many of the elected leaders were chosen after a timeout, without the log of a replica that had all
-     * committed records (election/election.h). */
+    /* How many of the elected leaders were chosen only after a timeout, because a replica that had all
+     * committed records didn't report its log (election/election.h). */
     int32_t timed_out;
     bool more; /* more leaders are left to elect: submit the decision again */
 };

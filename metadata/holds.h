@@ -37,32 +37,37 @@ struct holds {
     VECTOR(struct hold);
 };
 
-/* Returns the value of the setting balancer.holds, which is empty or null if there is no hold. */
+/* Returns the value of the setting balancer.holds, which lists the topics and brokers that the balancer
+ * leaves alone after an operator's reassignment. The value is empty or null if there are none. */
 struct slice holds_text(const struct image *image);
 struct holds holds_decode(struct arena *a, struct slice text);
 /* Returns the value of balancer.holds that lists these holds, or a null slice if there are no holds. */
 struct slice holds_encode(struct arena *a, struct holds holds);
 struct ids holds_list_brokers(struct arena *a, struct holds holds);
-/* Returns the milliseconds until the hold expires, or 0 if it has expired. A hold lasts `hold_ms`. After the
- * clock was set back, a hold may seem to begin in the future; if that is more than `hold_ms` from now, the
- * hold counts as expired too. */
+/* Returns the milliseconds until the hold expires, or 0 if it has expired. A hold makes the balancer leave a
+ * topic or a broker alone for `hold_ms`. After the clock was set back, a hold may seem to begin in the
+ * future. If it begins more than `hold_ms` from now, the hold counts as expired too. */
 int64_t hold_ms_left(const struct hold *h, int64_t now_ms, int64_t hold_ms);
 
 /* ---- decisions ---- */
 
-/* Collects the holds that one reassignment request of an operator begins, until holds_emit() writes them. Its
- * memory is in the arena out->work. */
+/* Collects the holds that result from one reassignment request of an operator, until holds_emit() writes them
+ * to the metadata. A hold makes the balancer leave a topic or a broker alone for a time. The struct's memory
+ * is in the arena out->work. */
 struct hold_changes {
     struct ctl_out *out;
     const struct image *tip;
     struct holds holds;
     VECTOR(struct broker_share) shares;
 };
-/* Begins with the holds that `tip` lists, without those that have expired. */
+/* Returns a struct hold_changes that starts with the unexpired holds in the metadata `tip`. A hold makes the
+ * balancer leave a topic or a broker alone for a time. */
 struct hold_changes holds_begin(const struct image *tip, struct ctl_out *o);
-/* Notes that an operator has asked for the replicas `target` in place of `had`, for one partition of `topic`.
- * Two kinds of reassignment begin no hold: those that drain a leaving broker, and those that add replicas
- * when a cluster of one node grows. */
+/* Notes that an operator reassigns one partition of `topic` from the replicas `had` to the replicas `target`,
+ * so that the balancer will leave the topic alone for a time. Two kinds of reassignment are ignored: those
+ * that take a replica off a broker that is leaving the cluster, and those that add replicas when a cluster of
+ * one node grows. */
 void holds_note_reassignment(struct hold_changes *c, struct uuid topic, struct ids had, struct ids target);
-/* Writes a record with the new value of balancer.holds, unless the value is unchanged. */
+/* Writes a metadata record that stores the collected holds in the setting balancer.holds, unless that
+ * setting's value is unchanged. */
 void holds_emit(struct hold_changes *c);

@@ -72,9 +72,10 @@ struct image {
     int64_t offset; /* offset of the last metadata record that the image includes; -1 if it includes none */
     int32_t epoch;
     int64_t append_ms;
-    /* The first batch of the newest leader epoch of the metadata log. All zeros if no epoch has begun since
-     * the snapshot from which the image was loaded. The bucket's sweep uses this to tell apart metadata logs
-     * that have diverged (bucket/sweep/history.h). */
+    /* The epoch, offset and time of the first batch in the newest leader epoch of the metadata log. All zeros
+     * if no epoch has begun since the snapshot from which the image was loaded. The code that removes unused
+     * objects from the S3 bucket uses this to tell apart metadata logs that have diverged
+     * (bucket/sweep/history.h). */
     struct epoch_opening {
         int32_t epoch;
         int64_t offset, ms;
@@ -120,7 +121,8 @@ struct image_partition {
     int32_t leader; /* -1 if the partition has no leader */
     int32_t leader_epoch;
     int32_t partition_epoch;
-    /* The last leader epoch that may lack committed records; see struct record_partition. */
+    /* The last leader epoch whose leader may lack committed records, as after an unclean election; see struct
+     * record_partition. */
     int32_t unclean_epoch;
     uint16_t n_replicas, n_isr, n_removing, n_adding, n_elr, n_last_elr;
     uint16_t owner_len;
@@ -151,7 +153,8 @@ struct image_config {
     struct slice key;
 };
 
-/* The total of the metadata that one user has added. kinds/owners.c says what belongs to which user. */
+/* How much metadata one user has added, such as topics and settings, for the limit on that user's memory.
+ * kinds/owners.c says what belongs to which user. */
 struct image_owner {
     struct pval ref;
     struct slice user; /* empty for the common account, which has all metadata without a known owner */
@@ -197,7 +200,7 @@ static inline struct image *image_settled(struct image *i)
 
 /* ---- Reading ---- */
 
-/* These two return NULL if there is no such topic. */
+/* image_topic_by_name() and image_topic_by_id() return the topic, or NULL if there is no such topic. */
 const struct image_topic *image_topic_by_name(const struct image *i, struct slice name);
 const struct image_topic *image_topic_by_id(const struct image *i, struct uuid id);
 /* Returns partition number `n` of the topic, or NULL if the topic has no such partition. */
@@ -225,7 +228,7 @@ int16_t image_feature(const struct image *i, const char *name);
 int16_t image_feature_slice(const struct image *i, struct slice name);
 /* Returns a feature whose level this build doesn't support, or NULL. Replay accepts any level, because a later record may lower it. */
 const struct image_feature *image_unsupported_feature(const struct image *i);
-/* Returns NULL if the user has no such credential. */
+/* Returns the user's SCRAM credential for this mechanism, or NULL if the user has no such credential. */
 const struct image_scram *image_scram(const struct image *i, struct slice user, int8_t mechanism);
 /* Returns the delegation token with this id, or NULL. */
 const struct image_token *image_token(const struct image *i, struct slice id);
@@ -244,16 +247,17 @@ struct slice image_name_collision(const struct image *i, struct slice name);
  * 2 until then. A gap must close within the same batch, transaction or snapshot. */
 const char *image_find_partition_gap(const struct image *i, struct arena *a);
 
-/* These three estimate how many bytes of memory metadata needs on one node: for a given amount, for all
- * metadata, and for the metadata that one user owns. A null `user` means the common account, which has all
- * metadata without a known owner. */
+/* These functions estimate how many bytes of memory metadata needs on one node. image_memory_for() does so
+ * for a given amount of metadata, image_memory() for all metadata, and image_memory_of() for the metadata
+ * that one user has added. A null `user` stands for all metadata without a known owner. */
 size_t image_memory_for(const struct image *i, struct metadata_amount amount);
 size_t image_memory(const struct image *i);
 size_t image_memory_of(const struct image *i, struct slice user);
 struct metadata_amount topics_amount(size_t topics, size_t partitions, struct slice owner);
 struct metadata_amount config_amount(const struct image_config *c);
 
-/* Iterators, used as `for (it = …; (x = …_next(&it));)`. */
+/* The iterators over an image are used like this: `for (struct image_topics it = image_topics_from(i, name);
+ * (t = image_topics_next(&it));)`. */
 struct image_topics {
     struct pmap_iter it;
     const struct image *image;
@@ -359,8 +363,8 @@ void partition_merge(struct record_partition *p, const struct record_partition_c
 
 struct image *image_new(struct free_list *fl); /* returns an empty draft */
 struct image *image_ref(struct image *i);
-/* Releases one reference. An image without references isn't freed at once: free_list_free_some() frees it in
- * steps. */
+/* Releases one reference to the image. An image without references isn't freed at once: its memory goes to
+ * the list `fl`, and free_list_free_some() frees that memory in steps. */
 void image_unref(struct image *i, struct free_list *fl);
 
 /* ---- Changing ---- */
@@ -368,10 +372,12 @@ void image_unref(struct image *i, struct free_list *fl);
 /* Returns a draft, which is a changeable copy of `base`. `base` stays as it is. */
 struct image *image_draft(const struct image *base, struct free_list *fl);
 void image_seal(struct image *draft);
-/* Sets the contents of the draft back to those of `base`. The draft keeps its own offset, epoch and time. */
+/* Sets the contents of the draft (an image that can still be changed) back to those of `base`. The draft
+ * keeps its own offset, epoch and time. */
 void image_roll_back(struct image *draft, const struct image *base, struct free_list *fl);
-/* Applies the next metadata record to the draft, and asserts that the record is valid. The controller's
- * decisions write only valid records, and records from files are checked first (image_check.h). */
+/* Applies the next metadata record to the draft (an image that can still be changed), and asserts that the
+ * record is valid. The controller writes only valid records, and records from files must be checked first
+ * (image_check.h). */
 void image_replay(struct image *draft, struct free_list *fl, const struct meta_record *r);
 
 /* ---- Comparing ---- */

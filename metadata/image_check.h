@@ -7,17 +7,19 @@
 #include "metadata/batches.h"
 #include "metadata/image.h"
 
-/* Returns why the record doesn't fit the image, or NULL if image_replay() can apply it and keep the guarantees of image.h. */
+/* Returns a text that says why the metadata record can't be applied to the image. Returns NULL if
+ * image_replay() can apply the record and keep the guarantees of image.h. */
 const char *image_check_record(const struct image *i, const struct meta_record *r, struct arena *a);
 
-/* Checks the record, and applies it to the draft if it is valid. Otherwise returns E_MALFORMED, and `why`
- * names the record and its fault. */
+/* Checks the metadata record, and applies it to the draft (an image that can still be changed) if the record
+ * is valid. Otherwise returns E_MALFORMED, and `why` names the record and its fault. */
 enum err image_replay_checked(struct image *draft, struct free_list *fl, const struct meta_record *r,
                               int64_t offset, struct arena *a, char why[REFUSAL_TEXT_MAX]);
-/* Returns E_MALFORMED if a topic has a gap in its partition numbers. */
+/* Checks that each topic's partitions are numbered without a gap. Returns E_MALFORMED if there is a gap, and
+ * `why` then describes the gap. */
 enum err image_check_complete(const struct image *i, struct arena *a, char why[REFUSAL_TEXT_MAX]);
-/* Checks and applies one batch of the metadata log. The draft gets the batch's offset, epoch and time. After
- * an error, the draft must be thrown away. */
+/* Checks one batch of the metadata log, and applies it to the draft (an image that can still be changed). The
+ * draft gets the batch's offset, epoch and time. After an error, the draft must be thrown away. */
 enum err image_replay_batch(struct image *draft, struct free_list *fl, struct slice batch, struct arena *a,
                             char why[REFUSAL_TEXT_MAX]);
 /* image_replay_batch_with() is like image_replay_batch(), but calls `removing` with each topic just before a
@@ -27,9 +29,9 @@ enum err image_replay_batch_with(struct image *draft, struct free_list *fl, stru
                                  struct arena *a, image_topic_fn removing, void *arg,
                                  char why[REFUSAL_TEXT_MAX]);
 
-/* Finds a record that image_check_record() accepts, but that no controller writes: one that lowers the epoch
- * of a broker or a partition, or gives a feature a negative level. Returns an explanation, or NULL if nothing
- * is wrong. */
+/* Checks whether the record `r` would lower the epoch of a broker or a partition in the image, or give a
+ * feature a negative level. image_check_record() accepts such a record, but no controller writes one. Returns
+ * an explanation, or NULL if nothing is wrong. */
 const char *image_check_regression(const struct image *i, const struct meta_record *r, struct arena *a);
 
 /* image_report_faults() calls `each` for everything in the image that breaks one of the rules below.

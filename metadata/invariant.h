@@ -30,7 +30,8 @@
 /* Returns a description of an invariant that `after` violates, or NULL if all hold. `before` is an earlier
  * image. It is only needed to check that epochs and counts never go down (invariant 15), and may be NULL. */
 const char *image_check_invariants(const struct image *before, const struct image *after, struct heap *h);
-/* Returns true if the partition satisfies invariants 1 to 7 at the head of this file. */
+/* Returns true if the partition's replicas, ISR, ELR, leader, reassignment and epochs are valid and agree
+ * with each other (invariants 1 to 7 at the head of this file). */
 bool partition_is_valid(const struct record_partition *p);
 /* Each of these returns a description of a violated invariant, or NULL. partition_basic_fault() checks the
  * replicas and the epochs (invariants 1 and 7); replay refuses a record that violates those.

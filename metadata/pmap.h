@@ -53,8 +53,8 @@ struct free_list {
 };
 
 void free_list_init(struct free_list *fl, struct heap *h);
-/* Frees at most `max` nodes of the list, with their values, or fewer nodes if they have many values. A `max`
- * of 1,000 takes about 1 ms. Returns true if more nodes are left. */
+/* Frees at most `max` of the tree nodes that wait in the list, together with their values. Frees fewer nodes
+ * if they have many values. A `max` of 1,000 takes about 1 ms. Returns true if more nodes are left. */
 bool free_list_free_some(struct free_list *fl, int max);
 void free_list_drain(struct free_list *fl); /* frees all nodes at once, which may take long */
 

@@ -76,7 +76,7 @@ struct quota_spending {
     struct quota_bucket *bucket;
     double per_second;
     bool permissive; /* changes take tokens, but are never refused */
-    /* Unless `permissive` is set, an exhausted quota refuses changes in every version of the request, and not
-     * only in the newer versions. */
+    /* If true, a request is refused when the quota is used up, in every version of the API. If false, only
+     * the newer versions are refused, and older versions are throttled. `permissive` overrides this field. */
     bool strict;
 };

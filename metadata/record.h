@@ -90,10 +90,10 @@ struct record_partition {
     int32_t leader; /* -1 if the partition has no leader */
     int32_t leader_epoch;
     int32_t partition_epoch;
-    /* The last leader epoch whose leader may lack committed records, or 0 if there was no such epoch. It is
-     * set by an unclean election, and when a leaderless partition loses a replica with all committed records
-     * because that broker is unregistered. Kafka leaves this field out of its snapshots, so only alarms may
-     * depend on it. */
+    /* The last leader epoch whose leader may lack committed records, or 0 if there was no such epoch. An
+     * unclean election sets this field. The field is also set when the partition has no leader, and the
+     * broker of a replica with all committed records is unregistered. Kafka leaves this field out of its
+     * snapshots, so it may be used only for warnings to the operator. */
     int32_t unclean_epoch;
     struct slice owner; /* the user who has added the partition (kinds/owners.c); null if unknown */
     /* Kafka's LeaderRecoveryState: the leader was elected uncleanly, and still recovers. */
@@ -123,13 +123,14 @@ struct record_partition_change {
     struct uuid topic;
     int32_t index;
     int32_t leader;
-    /* The new value for record_partition.unclean_epoch. 0 leaves that field unchanged, except that a
-     * recovering partition gets its current leader epoch there. */
+    /* The new value for record_partition.unclean_epoch, the last leader epoch whose leader may lack committed
+     * records. 0 leaves that field unchanged, except that a partition that recovers from an unclean election
+     * gets its current leader epoch there. */
     int32_t unclean_epoch;
     int8_t recovering; /* 1 or 0 is the new value; -1 means unchanged */
-    /* True if the record changes the replicas but names no directories. `dirs` is then all zeros. If the
-     * number of replicas stays the same, the list of directories stays the same too. If the number changes,
-     * Kafka can replay the record only if the partition had no known directory before. */
+    /* True if the record changes the replicas but doesn't name their log directories. `dirs` is then all
+     * zeros. If the number of replicas stays the same, the partition keeps its list of directories. If the
+     * number changes, Kafka can replay the record only if the partition had no known directory before. */
     bool omits_dirs;
     struct ids replicas;
     struct ids isr;

@@ -71,6 +71,7 @@ enum err snapshot_read_batch(struct snapshot_reader *r, struct slice in, size_t 
 /* Returns the control batch without its first record, if that record is a SnapshotHeader. Otherwise returns
  * the batch unchanged. */
 struct batch_content snapshot_skip_header(const struct batch_content *c);
-/* Ends the reading, and frees the reader's memory. *out gets the sealed image, whose last record has the
+/* Ends the reading of a snapshot, and frees the reader's memory. *out gets the snapshot's metadata as a
+ * sealed (immutable) image. `offset` and `epoch` identify the snapshot, so the image's last record has the
  * offset `offset` - 1. Returns E_TRUNCATED if the snapshot's footer is missing. */
 enum err snapshot_read_end(struct snapshot_reader *r, int64_t offset, int32_t epoch, struct image **out);

@@ -13,8 +13,8 @@
 
 enum {
     TOKEN_HMAC_BYTES = 64,
-    /* The most tokens in a cluster. One user may take half of the places that the other users have left free.
-     * For example, if the others have 4,000 tokens, a user may have 8,000. */
+    /* The most delegation tokens in a cluster. One user may have at most half of what the other users' tokens
+     * leave of this limit. For example, if the others have 4,000 tokens, a user may have 8,000. */
     TOKENS_MAX = 20000,
     /* The most bytes for the names of one token's owner, requester and renewers together. */
     TOKEN_BYTES_MAX = 4096,

@@ -72,12 +72,13 @@ struct voters {
      * controllers. Only release 0.3.0 uses this flag, to allow delegation tokens. */
     bool from_kafka;
     struct voter v[VOTERS_MAX];
-    /* Set while the disk of a fixed voter is being replaced: the voter's old directory was removed from the
-     * configuration, and its new directory isn't added yet. The value is that voter's node id + 1, or 0 if no
-     * disk is being replaced. */
+    /* Used only with fixed voters (kraft.version 0), while a voter's disk is being replaced: the voter's old
+     * directory was removed from this list, and its new directory isn't added yet. The value is that voter's
+     * node id + 1, or 0 if no disk is being replaced. */
     int32_t awaited;
-    /* Two Raft indexes from a snapshot's header: that of the snapshot's last entry, and that of the entry
-     * with this configuration. Both are 0 if the configuration was read from the log. */
+    /* Two Raft indexes (numbers of batches in the metadata log) from a snapshot's header. `index` is that of
+     * the snapshot's last batch, and `configuration_index` that of the batch with this list of voters. Both
+     * are 0 if the list was read from the log, and not from a snapshot. */
     int64_t index;
     int64_t configuration_index;
 };
@@ -87,7 +88,8 @@ int32_t voter_initial_server_id(int32_t node);
 /* Returns the Raft server id of a voter that is added later. The id is derived from the directory id, and has
  * 31 bits, of which the highest is set. */
 int32_t voter_added_server_id(const struct uuid *directory_id);
-/* These two return the voter's index in voters->v, or -1 if there is no such voter. */
+/* voters_index_by_server() finds a voter by its Raft server id, and voters_index_by_node() by its node id.
+ * Both return the voter's index in voters->v, or -1 if there is no such voter. */
 int voters_index_by_server(const struct voters *voters, int32_t server_id);
 int voters_index_by_node(const struct voters *voters, int32_t node);
 /* Returns the index in voters->v of the voter with this node id and this directory, or -1. A voter whose
@@ -123,7 +125,7 @@ enum err voters_parse_batch(struct slice batch, struct heap *h, struct voters *o
 enum err voters_read_kafka(const struct batch_content *c, struct arena *a, struct voters *out);
 /* Returns true if the batch begins with a KRaftVersion or KRaftVoters record that Kafka has written. */
 bool is_kafka_voters_batch(const struct batch_content *c, struct arena *a);
-/* Returns true if a weir controller can start from the snapshot that these voters were read from. A
- * controller can't if Kafka has written the voters or the snapshot, because the Raft indexes or weir's
- * configuration are then missing. */
+/* Returns true if a weir controller can start from the snapshot that these voters were read from. Returns
+ * false if Kafka has written the list of voters or the snapshot, because the snapshot then lacks weir's own
+ * list of voters, or the Raft indexes (weir's numbers of the batches). */
 bool voters_have_raft_place(const struct voters *voters);

@@ -41,24 +41,30 @@
 
 enum { NOBODY = -1 };
 
-/* The context that all partition changes of one decision share. It includes changes of brokers that the same
- * decision makes, and that the metadata in `tip` therefore doesn't show yet. */
+/* The context that all partition changes share which the controller makes for one request. `tip` is the
+ * newest metadata. The context also names brokers whose state the same request changes, so that `tip` doesn't
+ * show their new state yet. */
 struct changer {
     const struct image *tip;
     struct ctl_out *out;
-    /* A broker that leaves every ISR and may not lead, whatever `tip` says about it; or NOBODY. */
+    /* The id of a broker that is to leave every ISR and may not lead, even if the metadata in `tip` shows
+     * that broker as alive. NOBODY if there is no such broker. */
     int32_t removed;
-    int32_t added; /* a broker that may lead, although `tip` shows it as fenced; or NOBODY */
-    /* A broker that may have lost unsynced records, or NOBODY. That broker leaves every ISR. It also leaves
-     * the ELR, except in topics with log.durable. */
+    /* The id of a broker that may lead, although the metadata in `tip` still shows that broker as fenced.
+     * NOBODY if there is no such broker. */
+    int32_t added;
+    /* The id of a broker that may have lost unsynced records, for example in a power cut; or NOBODY. That
+     * broker leaves every ISR. It also leaves the ELR (KIP-966), except in topics with log.durable, whose
+     * records are synced. */
     int32_t unclean;
-    /* The broker `unclean` has lost a disk, so it also leaves the ELR of topics with log.durable. */
+    /* True if the broker in the field `unclean` has lost a whole disk, and not only unsynced records. That
+     * broker then leaves the ELR even in topics with log.durable. */
     bool has_lost_disk;
     /* A broker that is gone for good, or NOBODY. That broker leaves the ELR, and no longer counts as having
      * all committed records. */
     int32_t unregistered;
-    /* Counts the leaders that were elected after a timeout, without the log of a replica that had all
-     * committed records (ELECTION_TIMED_OUT). */
+    /* Counts the leaders that were elected only after a timeout, because a replica that had all committed
+     * records didn't report its log (ELECTION_TIMED_OUT). */
     int timed_out;
     enum {
         ALONE_AS_OTHERS,
@@ -67,8 +73,8 @@ struct changer {
     } alone;
     bool elr;       /* the feature eligible.leader.replicas.version is on */
     bool remembers; /* later changes of a partition in this decision see the earlier changes */
-    /* If `remembers` is set: maps a topic id and a partition number to the partition's state after this
-     * decision's changes (struct seen). */
+    /* Used only if `remembers` is set. Maps a topic id and a partition number to the partition's state after
+     * the changes made so far for this request (struct seen). */
     struct map seen;
     const struct image_topic *topic;
     int min_isr;          /* min.insync.replicas of `topic`; a partition may have fewer replicas than that */
@@ -103,27 +109,28 @@ struct change {
     bool is_proposal;
     int32_t dir_broker; /* the broker whose replica is now in the log directory `dir`, or NOBODY */
     struct uuid dir;
-    /* A broker that copies its replica anew, and so no longer counts as having all committed records; or
-     * NOBODY. */
+    /* The id of a broker that discards its replica and copies it anew, so that the replica no longer counts
+     * as having all committed records. NOBODY if there is no such broker. */
     int32_t emptied;
     /* The results of changer_emit_change(). */
     struct record_partition now;
     bool is_unclean;
 };
 
-/* Begins the partition changes of one decision. Set `remembers` if the decision may change the same partition
- * twice, so that the second change sees the first. */
+/* Initializes `c` for the partition changes of one request to the controller. Set `remembers` if the request
+ * may change the same partition twice, so that the second change sees the first. */
 void changer_init(struct changer *c, const struct image *tip, struct ctl_out *o, bool remembers);
 void changer_end(struct changer *c);
 void changer_set_topic(struct changer *c, const struct image_topic *t);
 /* Fills `ch` with the current state of partition `index` of the topic that changer_set_topic() has set.
  * Returns false if the topic has no such partition. */
 bool changer_begin_change(struct changer *c, int32_t index, struct change *ch);
-/* Removes unhealthy followers from ch->isr, which the partition's leader has proposed (rule 2 at the head of
- * this file). Returns false if that undoes all of the proposed changes. */
+/* Removes unhealthy followers from ch->isr, the new ISR that the partition's leader has proposed (rule 2 at
+ * the head of this file). Returns false if the removal leaves the same ISR as before the proposal. */
 bool changer_filter_proposal(struct changer *c, struct change *ch);
-/* Empties ch->isr if the leader's damaged records keep a follower from catching up, and only a replica
- * outside the ISR could lead better (rule 3 at the head of this file). */
+/* Empties ch->isr if the leader's damaged records keep a follower from catching up, and the only healthier
+ * replica with all committed records is outside the ISR. With an empty ISR, that replica can be elected (rule
+ * 3 at the head of this file). */
 void changer_depose_blocking_leader(struct changer *c, struct change *ch);
 /* Returns the health of the replica on broker `id` as a follower of broker `leader`. A replica that can't
  * fetch from `leader` counts as HEALTH_CUT_OFF, or worse. If `leader` is NOBODY, returns the replica's health
@@ -149,16 +156,19 @@ enum change_walk {
     WALK_ISR = 1,
     WALK_NO_LEADER = 2 /* the partitions without a leader */
 };
-/* Updates the ISR and the leader of all partitions that `what` selects, in steps. Returns true when all
- * partitions are done. After false, the decision must return, and must call this function again in its next
- * step. */
+/* Visits all partitions that `what` selects. In each, it takes the brokers c->removed and c->unclean out of
+ * the ISR, elects a leader, and writes the record. The work is done in short steps, and `w` keeps the
+ * position. Returns true when all partitions are done. After false, the calling decision must return, and
+ * must call this function again in its next step. */
 bool changer_walk(struct changer *c, struct walk *w, enum change_walk what);
-/* Like changer_walk(), but for the partitions whose replica on the broker c->removed is in one of the log
- * directories `dirs`. */
+/* Takes the broker c->removed out of the ISR, and elects a leader, in each partition whose replica on that
+ * broker is in one of the log directories `dirs`. Like changer_walk(), it works in steps, and returns true
+ * when all partitions are done. */
 bool changer_walk_dirs(struct changer *c, struct walk *w, struct uuids dirs);
 
-/* These two start and cancel a partition's reassignment, and write the record themselves (reassign.c). The
- * caller has checked that `target` is a valid list of replicas. */
+/* reassignment_start() begins to reassign a partition to the replicas `target`, which the caller has already
+ * validated. reassignment_cancel() cancels the partition's reassignment. Both functions write the metadata
+ * record themselves (reassign.c). */
 void reassignment_start(struct changer *c, struct change *ch, struct ids target, enum election election);
 struct api_error reassignment_cancel(struct changer *c, struct change *ch);
 bool partition_is_reassigning(const struct record_partition *p);

@@ -48,24 +48,25 @@ struct api_error spend_mutations(struct ctl_out *o, int strict_since, int64_t pa
  * ThrottleTimeMs. */
 int32_t mutations_delay_ms(const struct ctl_out *o);
 
-/* Reserves memory for records that add to the metadata; call it before writing them. Returns
- * E_POLICY_VIOLATION if the limit o->rules->memory_max leaves no room for the user o->user
- * (base/fairness/growth.h). Call it only for requests of clients, because broker registrations and leader
- * changes must always succeed. */
+/* Reserves memory for records that add to the metadata; call it before writing the records. Returns
+ * E_POLICY_VIOLATION if the limit on the metadata's memory, o->rules->memory_max, leaves no room for the
+ * requesting user o->user (base/fairness/growth.h). Call it only for requests of clients, because broker
+ * registrations and leader changes must always succeed. */
 struct api_error reserve_memory(const struct image *tip, struct ctl_out *o, struct growth growth);
-/* Returns how many bytes these changes add to the settings of a resource. */
+/* Returns by how many bytes the memory of a resource's settings would grow with the `n` changes in `v`. */
 size_t configs_growth(const struct image *tip, struct slice owner, enum config_resource type,
                       struct slice resource, const struct config_change *v, int n);
 #define NO_MEMORY_TEXT                                                                                       \
     "This user can't add to the metadata, which is near its memory limit. Delete what isn't needed."
 
-/* Writes the records that must come before the ELR feature is enabled. They make min.insync.replicas the same
- * for all brokers. */
+/* Writes the metadata records that must come before the ELR feature (KIP-966) is enabled. These records make
+ * min.insync.replicas the same for all brokers. */
 void emit_elr_prerequisites(const struct image *tip, struct ctl_out *o);
 
 /* ---- tiers.c ---- */
 
-/* The part of check_configs() that is about tiered storage. */
+/* Checks that the `n` changes in `v` to the settings of a topic or broker obey the rules of tiered storage.
+ * check_configs() calls this function. */
 struct api_error check_tiering(const struct image *tip, struct ctl_out *o, enum config_resource type,
                                struct slice resource, const struct config_change *v, int n);
 /* Writes the record that removes a partition's tiered-storage state from the metadata. Call it for each
@@ -82,7 +83,8 @@ struct placer;
 struct api_error placer_new(const struct image *tip, struct ctl_out *o, int replicas, struct placer **out);
 /* Chooses the brokers for the next partition, and stores their ids in `replicas`, the leader first. */
 void placer_next(struct placer *p, int32_t *replicas);
-/* Copies the placer into the arena `a`, so that a long decision can keep it between its steps. */
+/* Copies the placer, which chooses brokers for new partitions, into the arena `a`. A request that the
+ * controller handles in several steps can then keep the placer between those steps. */
 struct placer *placer_copy(const struct placer *p, struct arena *a);
 /* Returns true if the broker may get new replicas: it is neither cordoned, nor listed as leaving the
  * cluster. */

@@ -25,6 +25,7 @@ struct walk {
 
 struct walk *walk_get_state(struct ctl_out *o);
 void walk_resume(struct walk *w, const struct image *tip, struct ctl_out *o);
-/* Returns the next partition. Returns NULL if all partitions were visited (then w->over is set), or if the
- * decision's current step has done enough work. */
+/* Returns the next partition. Returns NULL if all partitions were visited; w->over is then set. Also returns
+ * NULL, without setting w->over, if the caller has done enough work for one step; the iteration then
+ * continues in the next step. */
 const struct image_partition *walk_next(struct walk *w);

@@ -59,11 +59,11 @@ struct log_summary {
     bool verified, damaged;
     bool durable;     /* the topic has log.durable */
     bool was_in_sync; /* the broker's current process has had the log open as a member of the ISR */
-    /* The broker has shut down cleanly in its previous broker epoch, which is the last one that the
-     * controller knew before the current one. */
+    /* True if the broker's previous process has shut down cleanly, and that process had the last broker epoch
+     * that the controller knew before the current epoch. */
     bool stopped_cleanly;
-    /* Kafka has written this log up to the leader epoch followed_epoch, and weir has stored no epoch for it
-     * yet. */
+    /* True if Kafka has written this log up to the leader epoch in `followed_epoch`, and weir hasn't yet
+     * stored on disk which leader this replica follows. */
     bool written_by_kafka;
     /* The epoch of the last leader that this replica has followed. A checksum proves that this log, up to the
      * offset followed_end, is a part of that leader's log. A replica stores both numbers on its disk before
@@ -76,8 +76,9 @@ struct log_summary {
         int32_t epoch;
         int64_t start;
     } epochs[SUMMARY_EPOCHS_MAX]; /* the log's newest leader epochs, in rising order */
-    /* The newest leader epochs in the log of followed_epoch's leader, in rising order, as this replica has
-     * stored them. */
+    /* The newest leader epochs and their start offsets in the log of the last leader that this replica has
+     * followed, in rising order. The replica has stored this list on its disk. `followed_epoch` is that
+     * leader's epoch. */
     struct summary_epoch stored[SUMMARY_EPOCHS_MAX];
     struct summary_range {
         int64_t first, end;
@@ -89,8 +90,8 @@ struct contender {
     int32_t id;
     enum {
         CONTENDER_AWAY, /* the replica's broker is down, or its disk hangs */
-        /* A report is still expected: the replica's broker runs, or has been gone for less than
-         * leader.election.timeout.ms. */
+        /* The election still expects the broker to report its log of the partition. The broker runs, or has
+         * been gone for less than leader.election.timeout.ms. */
         CONTENDER_LOADING,
         CONTENDER_OFFLINE, /* the replica's log directory has failed or is gone */
         CONTENDER_REPORTED
@@ -100,9 +101,13 @@ struct contender {
     enum replica_health health;
     const struct log_summary *log; /* NULL unless CONTENDER_REPORTED */
     /* ---- election.c's own ---- */
-    int64_t reach;        /* the log's end offset, without the damaged offsets that rule 3 doesn't count */
-    int32_t stored_epoch; /* the stored epoch that counts for this log at the fork that is being decided */
-    bool has_lost;        /* this log differs from another log, and has lost against that log (rule 4) */
+    /* The log's end offset, lowered if the log has damaged offsets that don't count towards its length (rule
+     * 3). */
+    int64_t reach;
+    /* Where this log differs from another log: the epoch of the latest leader that is known to have had this
+     * log's records there (rule 4). */
+    int32_t stored_epoch;
+    bool has_lost; /* this log differs from another log, and has lost against that log (rule 4) */
 };
 
 struct log_election {
@@ -110,8 +115,9 @@ struct log_election {
     struct contender *v;
     int n;
     bool timed_out; /* no further replica has reported for leader.election.timeout.ms */
-    /* True after LOADING_TIMEOUTS times leader.election.timeout.ms. If two replicas with all committed
-     * records have reported, the election then stops waiting for a broker that is still loading its log. */
+    /* True once the election has waited LOADING_TIMEOUTS times leader.election.timeout.ms. If two replicas
+     * with all committed records have reported their logs, the election then stops waiting for a broker that
+     * is still loading its log. */
     bool is_overdue;
     enum {
         UNCLEAN_FORBIDDEN,
@@ -126,8 +132,8 @@ struct election_result {
     enum election_outcome {
         ELECTION_WAITS,
         ELECTION_CLEAN,
-        /* A clean election after the timeout, without the log of an absent replica that has all committed
-         * records. */
+        /* A leader was elected cleanly, but only after the timeout, because a replica that has all committed
+         * records is absent and hasn't reported its log. */
         ELECTION_TIMED_OUT,
         ELECTION_UNCLEAN
     } outcome;

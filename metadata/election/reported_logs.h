@@ -22,8 +22,8 @@ struct reported_logs;
 
 struct reported_log {
     struct log_summary log;
-    /* `timed_out` is set when the report is one election timeout old, and `is_overdue` when it is
-     * LOADING_TIMEOUTS timeouts old. */
+    /* `timed_out` is set once this report of a log is older than leader.election.timeout.ms. `is_overdue` is
+     * set once the report is LOADING_TIMEOUTS times that old. */
     bool timed_out, is_overdue;
 };
 
@@ -31,8 +31,9 @@ struct reported_logs *reported_logs_new(struct heap *h, uint64_t seed, int64_t t
 void reported_logs_drop(struct reported_logs *all);
 void reported_logs_clear(struct reported_logs *all);
 
-/* Stores the reports of logs that the heartbeat carries. Returns true if the heartbeat has the first report
- * of some replica. `image` is the committed metadata. */
+/* Stores the descriptions of logs of leaderless partitions that a broker's heartbeat carries. Returns true if
+ * the heartbeat describes a replica for which no description was stored yet. `image` is the committed
+ * metadata. */
 bool reported_logs_note(struct reported_logs *all, const struct image *image,
                         const struct BrokerHeartbeatRequest *beat, int64_t now_ms);
 /* Forgets the reports whose broker epoch or leader epoch is outdated, and marks the reports that have timed
@@ -44,8 +45,9 @@ size_t reported_logs_count(const struct reported_logs *all);
 const struct reported_log *reported_logs_find(const struct reported_logs *all,
                                               const struct record_partition *p,
                                               const struct image_broker *broker);
-/* Returns true if elections should still wait for this broker, because it was active or made a new report
- * within the last timeout (rule 4). `all` may be NULL. */
+/* Returns true if elections should still wait for this broker to report its logs. That is so if, within the
+ * last leader.election.timeout.ms, the broker was active (unfenced, and not shutting down) or made a new
+ * report (rule 4). `all` may be NULL. */
 bool reported_logs_expect(const struct reported_logs *all, int32_t broker);
 
 /* ---- also for the brokers ---- */

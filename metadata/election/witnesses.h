@@ -24,22 +24,24 @@
 /* Returns true if the broker can report its logs for an election. That is so if its registration lists the
  * feature weir.version, which a Kafka broker's doesn't. */
 bool broker_reports_logs(const struct image_broker *b);
-/* Returns true if the controller tracks the witnesses of a partition with these replicas, and so can elect
- * its leader by comparing logs. Returns false if Kafka's way of electing applies instead: the ELR feature is
- * off, the partition has only one replica, or a replica is on a Kafka broker. */
+/* Returns true if the controller tracks the witnesses (the replicas with all committed records) of a
+ * partition with these replicas, and so can elect the partition's leader by comparing logs. Returns false if
+ * Kafka's way of electing applies instead: the ELR feature is off, the partition has only one replica, or a
+ * replica is on a Kafka broker. */
 bool witnesses_are_kept(const struct image *image, struct ids replicas);
 bool is_witness_of(const struct record_partition *p, int32_t broker);
 /* Returns the replicas that have received every committed record, in the order of p->replicas. */
 struct ids witnesses_of(struct arena *a, const struct record_partition *p);
-/* Returns the LastKnownElr that records `witnesses` in the metadata (rule 4), for a partition that changes
- * from `old` to `now`. If the partition's newest leader is a witness, that leader is the first entry. */
+/* Returns the value for the partition's field LastKnownElr, in which the metadata records the `witnesses`:
+ * the replicas that have all committed records (rule 4). The partition is changing from the state `old` to
+ * `now`. If the partition's newest leader is a witness, that leader is the first entry. */
 struct ids witnesses_as_last_elr(struct arena *a, struct ids witnesses, const struct record_partition *old,
                                  const struct record_partition *now);
-/* Returns true if some partition's ELR may list the broker because of what an earlier process of that broker
- * had. `incarnation` is the incarnation id of the broker's current process. The function looks at all
- * partitions. */
+/* Returns true if the ELR of some partition may still list the broker because of records that the broker had
+ * before its restart. `incarnation` is the incarnation id of the broker's current process. The function looks
+ * at all partitions. */
 bool witnesses_may_predate(const struct image *image, int32_t broker, struct uuid incarnation);
-/* Removes the brokers `lost` from the partition's ISR, ELR, LastKnownElr and leadership, so that no election
- * waits for them. Does nothing if that would leave no replica with all committed records. The caller raises
- * the partition's epochs. */
+/* Removes the brokers in `lost`, which are gone for good, from the partition's ISR, ELR, LastKnownElr and
+ * leadership, so that no election waits for them. Does nothing if that would leave no replica with all
+ * committed records. The caller must raise the partition's epochs. */
 void witnesses_give_up(struct arena *a, struct record_partition *p, struct ids lost);

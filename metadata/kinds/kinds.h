@@ -17,9 +17,10 @@ struct image_kind {
 /* IMAGE_KINDS[m] describes the values in image.maps[m]. */
 extern const struct image_kind *const IMAGE_KINDS[IMAGE_MAPS];
 
-/* Each type of record has two functions. refuse_…() returns a text that says why the record doesn't fit the
- * image, or NULL if it fits. It checks everything that replay_…() asserts, and everything that image.h
- * promises. replay_…() applies the record to a draft of an image. */
+/* This macro declares two functions for each type of metadata record. refuse_NAME() returns a text that says
+ * why the record can't be applied to the image, or NULL if it can. That function checks everything that
+ * replay_NAME() asserts, and everything that image.h promises. replay_NAME() applies the record to an image
+ * that can still be changed (a draft). */
 #define RECORD(NAME, name, message, number)                                                                  \
     const char *refuse_##name(const struct image *i, const struct meta_record *r, struct arena *a);          \
     void replay_##name(struct image *i, struct free_list *fl, const struct meta_record *r);
@@ -58,8 +59,8 @@ static inline struct slice image_int_key(uint8_t to[4], int32_t n)
     return slice_of(to, 4);
 }
 
-/* These two update the total of the metadata that a user owns. Replay calls them whenever a value with an
- * owner enters or leaves the image. */
+/* owner_add() and owner_subtract() update the total amount of metadata that is charged to `user`. They are
+ * called whenever a record adds or removes something that has an owner, such as a topic. */
 void owner_add(struct image *i, struct free_list *fl, struct slice user, struct metadata_amount amount);
 void owner_subtract(struct image *i, struct free_list *fl, struct slice user, struct metadata_amount amount);
 void image_remove_config(struct image *i, struct free_list *fl, const struct image_config *c);

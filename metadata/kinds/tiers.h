@@ -27,25 +27,28 @@ struct image_tier {
      * created. If the metadata has been rolled back to an earlier state, the bucket may still have records
      * before that offset. */
     bool is_first_start;
-    /* The partition's log start offset, for all replicas. It may lie inside a batch, and above the first
-     * offset that the catalog in the bucket lists. */
+    /* The partition's log start offset, which applies to all replicas. The offset may lie inside a batch, and
+     * may be higher than the first offset that is still stored in the bucket (S3). */
     int64_t start;
     int64_t end;   /* the bucket has the partition's records below this offset */
-    int64_t bytes; /* the total size of the batches that the catalog lists */
+    int64_t bytes; /* the total size of the partition's batches in tiered storage */
     /* The reference to the catalog, which is the object that lists the tiered records: an encoded object_ref
      * (bucket/format/object.h). Empty if no records are tiered. */
     struct slice catalog;
-    /* This field and the next three show when retention is due, without a request to the bucket. If
-     * oldest_end is 0, all four are unknown. */
+    /* The highest timestamp of the tiered records. Together with oldest_end, oldest_bytes and
+     * oldest_timestamp, it shows when retention must delete records, without a request to the bucket (S3). If
+     * oldest_end is 0, all four fields are unknown. */
     int64_t max_timestamp;
-    /* The end offset, size and timestamp of the oldest run (range of batches) that the catalog lists. */
+    /* The end offset, size and highest timestamp of the partition's oldest run in tiered storage. A run is a
+     * range of consecutive batches that are stored together in one object of the bucket. */
     int64_t oldest_end, oldest_bytes, oldest_timestamp;
 };
 
 /* Returns what the partition has in tiered storage, or NULL if the metadata has nothing about that. */
 const struct image_tier *image_tier(const struct image *i, struct uuid topic, int32_t index);
 IMAGE_WALK(tier, tiers) /* in the order of topic id and partition number */
-/* Returns the record that would create `t`. The record points into the image. */
+/* Returns the metadata record that would create the tiered-storage state `t`. The record points into the
+ * image. */
 struct TierRecord tier_record(const struct image_tier *t);
 
 /* Returns true if the topic has remote.storage.enable=true. While weir.version is below WEIR_VERSION_TIERS,

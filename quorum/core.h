@@ -41,13 +41,14 @@ struct core_settings {
 };
 
 enum core_event_type {
-    CORE_TIMEOUT,   /* core_deadline() has passed */
-    CORE_MESSAGE,   /* `message` has come from another server; for an append, `entries` has its entries */
-    CORE_SUBMIT,    /* this leader appends `batch`, whose offsets, epoch and stamp (stamp.h) are set */
+    CORE_TIMEOUT, /* core_deadline() has passed */
+    CORE_MESSAGE, /* `message` has come from another server; for an append, `entries` has its entries */
+    /* This leader appends the event's `batch`, which already has its offsets, epoch and stamp (stamp.h). */
+    CORE_SUBMIT,
     CORE_CONFIGURE, /* this leader appends an entry with the new list of voters, `voters` */
     CORE_STORED,    /* the write with the number `write` has reached the disk */
-    /* This server has written `snapshot`. The last `trailing` entries that the snapshot covers stay in
-     * memory. */
+    /* This server has finished writing the event's `snapshot`, so the entries that the snapshot covers can be
+     * dropped from memory. The last `trailing` of those entries stay, for followers that lag. */
     CORE_SNAPSHOT,
     CORE_CATCH_UP, /* this leader starts replicating to `server`, which doesn't vote yet; see core_catch_up_status() */
     CORE_TRANSFER,  /* this leader transfers leadership to `server`; see core_is_transferring() */
@@ -58,7 +59,8 @@ enum core_event_type {
 struct core_event {
     enum core_event_type type;
     struct raft_message *message;
-    /* The entries of a received append. The core takes ownership of the batches that it adds to its log. */
+    /* The log entries of a received append message. The Raft core takes ownership of the batches that it adds
+     * to its log. */
     struct entry *entries;
     const struct core_snapshot *snapshot;
     struct slice batch;
@@ -76,13 +78,18 @@ struct core_now {
 /* What the caller must do after one step of the Raft algorithm. The caller carries out these effects in the
  * order of the fields. */
 struct core_effects {
-    bool failed;    /* the leader's log contradicts entries that have committed here: this server must stop */
-    bool vote;      /* the epoch or the vote has changed: store both before the effects below */
-    uint64_t first; /* the index of the first entry to write; first truncate the log on disk there */
-    unsigned n;     /* the number of entries to write */
-    bool cut;       /* existing entries from `first` on are discarded */
-    /* The messages to send. An append doesn't contain its entries, but refers to the entries in core.log by
-     * index. */
+    /* The leader's log contradicts entries that this server knows to be committed, so this server must
+     * stop. */
+    bool failed;
+    /* The epoch or the vote has changed; store both on disk before carrying out the other effects. */
+    bool vote;
+    /* The Raft index of the first entry to write to the disk. Before writing, truncate the log on disk at
+     * that entry. */
+    uint64_t first;
+    unsigned n; /* the number of entries to write */
+    bool cut;   /* existing entries from `first` on are discarded */
+    /* The Raft messages to send to other servers. An append message doesn't contain its entries, but refers
+     * to the entries in core.log by index. */
     const struct raft_message *messages;
     unsigned n_messages;
 };
@@ -91,8 +98,8 @@ struct core {
     struct entries log;
     struct voters_log voters;
     int32_t server_id;
-    /* This node is an observer: the raft library doesn't run, and the caller itself adds to `log` and
-     * `voters`. */
+    /* True if this node is an observer, which copies the log without voting. The raft library then doesn't
+     * run, and the caller itself adds to the fields `log` and `voters`. */
     bool observes;
     uint64_t stored; /* the index of the last entry that is on this server's disk */
 
@@ -106,7 +113,9 @@ struct core {
     uint64_t commit;
     uint64_t settled; /* the index of the last list of voters that the raft library knows to be committed */
     uint64_t writes;
-    int32_t led; /* the last epoch in which this server led; `barrier` is the index of its first entry */
+    /* The last epoch in which this server was the leader. The next field, `barrier`, is the Raft index of
+     * that epoch's first entry. */
+    int32_t led;
     uint64_t barrier;
     const struct core_event *event;
     struct core_now now;
@@ -125,14 +134,16 @@ struct core_disk {
 };
 /* Initializes the core with the state from the disk, and takes ownership of the entries in disk->log. */
 void core_load(struct core *c, const struct core_disk *disk);
-/* Starts the raft library for a voter, after core_load(). Call core_step() afterwards, and carry out the effects. */
+/* Starts the raft library on a node that is a voter. Call it after core_load(). Afterwards, call core_step()
+ * until it returns false, and carry out the effects that it reports. */
 void core_start(struct core *c, const struct core_settings *s, const struct core_disk *disk,
                 struct core_now now);
-void core_close(struct core *c); /* the caller must still free c->log */
+void core_close(struct core *c); /* Shuts down the Raft core. The caller must still free c->log. */
 
 void core_set_event(struct core *c, const struct core_event *e, struct core_now now);
-/* Does the next step for the event of core_set_event(), and puts the step's effects into `out`. Returns false
- * if nothing is left to do. */
+/* Runs one step of the Raft algorithm for the event that core_set_event() has set. `out` gets the effects
+ * that the caller must carry out, such as entries to store and messages to send. Returns false if the event
+ * needs no further step. */
 bool core_step(struct core *c, struct core_effects *out);
 
 /* Returns the time, in ms of the monotonic clock, at which the caller must pass in CORE_TIMEOUT. */
@@ -145,8 +156,8 @@ bool core_leads(const struct core *c);
 int32_t core_leader(const struct core *c);
 uint64_t core_last_index(const struct core *c); /* returns the index of the log's last entry */
 uint64_t core_committed(const struct core *c);
-/* Returns true if this leader may change the voters now: the first entry of its epoch and the previous change
- * have committed (rule 6a of core.c). */
+/* Returns true if this leader may change the list of voters now. That is so when both the first entry of the
+ * leader's epoch and the previous change of the voters have committed (rule 6a of core.c). */
 bool core_may_configure(const struct core *c);
 /* Returns the index of the barrier, which is the first entry of this leader's epoch. Once the barrier has
  * committed, so has everything before it. Returns 0 if this server doesn't lead. */

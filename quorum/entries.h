@@ -24,7 +24,8 @@ struct entry {
 
 /* Decodes the list of voters from an entry of the kind ENTRY_VOTERS. */
 struct voters entry_voters(const struct entry *e, struct heap *h);
-/* Decodes the voters from a control batch that Kafka has written. Returns false for any other entry, also for weir's ENTRY_VOTERS. */
+/* Decodes the list of voters from an entry that is a control batch written by Kafka. Returns false for any
+ * other entry, even for an ENTRY_VOTERS that weir has written. */
 bool entry_kafka_voters(const struct entry *e, struct heap *h, struct voters *out);
 
 struct entries {
@@ -64,12 +65,12 @@ struct voters_log {
     uint64_t index, before_index;
 };
 void voters_log_add(struct voters_log *l, const struct voters *v, uint64_t index);
-/* Replaces both lists of voters with `v`, which is known to be committed, such as the list from a
- * snapshot. */
+/* Sets both the newest and the previous list of voters in `l` to `v`, whose entry has the Raft index `index`.
+ * `v` must be known to be committed, as the list from a snapshot is. */
 void voters_log_restart(struct voters_log *l, const struct voters *v, uint64_t index);
-/* Forgets the list of voters at entry `index` or later, because the log is truncated there. Returns false if
- * that would remove both lists, which is impossible in a correct log, because the older list has
- * committed. */
+/* Forgets a list of voters whose entry has the Raft index `index` or a later one, because the log is
+ * truncated there. The previous list then applies again. Returns false if both the newest and the previous
+ * list would be forgotten. That is impossible in a correct log, because the previous list has committed. */
 bool voters_log_truncate(struct voters_log *l, uint64_t index);
 /* Returns the newest list of voters at or before entry `index`, and sets *at to the index of that list's
  * entry. */

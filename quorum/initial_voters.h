@@ -32,10 +32,12 @@ struct initial_voters {
     int64_t warned_ns; /* when the missing voters were last logged */
 };
 
-/* Call this regularly while this node's disk is empty. Returns true once all voters have reported an empty
- * disk. Until then, each call asks the missing voters again. */
+/* Checks whether the fixed voters may begin a new metadata log. Returns true once all voters have reported
+ * that their disks are empty. Until then, each call sends a message to the voters that haven't reported that
+ * yet. Call this regularly while this node's own disk is empty. */
 bool initial_voters_agree(struct initial_voters *v);
-/* Call this first for each message from another controller. Returns true if this module has consumed the
- * message, so that no other code may handle it. `lacks_log` is true if this node is a fixed voter whose log
- * has at most the first batch. */
+/* Notes from a message of the controller `node` whether that controller has an empty disk or takes part in
+ * elections, and answers its question about this node's disk. Call this for each message, before any other
+ * code handles the message. Returns true if this function has consumed the message, so that no other code may
+ * handle it. `lacks_log` is true if this node is a fixed voter whose log has at most the first batch. */
 bool initial_voters_take(struct initial_voters *v, int32_t node, const Quorum__Message *m, bool lacks_log);

@@ -29,27 +29,34 @@ struct membership {
     const struct peers *peers;
     const struct delivery *delivery;
     bool transfers; /* this leader is transferring leadership; its epoch ends even if the transfer fails */
-    bool postponed; /* `change` waits, and is checked again once the voters have responded to this leader */
+    /* The request in the field `change` is postponed, and is checked again once the voters have responded to
+     * this leader. */
+    bool postponed;
 
     /* ---- membership.c's own ---- */
     struct quorum_change *change; /* the change of the voters that a client has requested, or NULL */
     bool raises_version;          /* raise kraft.version when this node leads */
     /* When this node last handed over its leadership because of its disk. 0 if it never has. */
     int64_t handed_over_ns;
-    int64_t disk_replace_ns; /* no voter with a new disk is replaced in the list of voters before this time */
+    /* Before this time, the leader doesn't begin to replace a voter's old directory with that voter's new,
+     * empty disk in the list of voters. */
+    int64_t disk_replace_ns;
     struct core_event decision;
     struct voters next; /* the new list of voters, to which `decision` points */
 };
 
-/* Begins a client's change of the voters, or calls c->done with an error. Returns the event to pass to the
- * Raft core, or NULL. */
+/* Begins to add or remove a voter, or to raise kraft.version, as a client has requested in `c`. If the
+ * request is refused, c->done is called with the error. Returns the event that the caller must pass to the
+ * Raft core, or NULL if there is none. */
 const struct core_event *membership_change(struct membership *m, struct quorum_change *c);
-/* Returns the next step of a change of the voters, as an event for the Raft core, once the previous step has
- * ended. Otherwise returns NULL. Call it after each event. */
+/* Continues a change of the voters that takes several steps. If the previous step has ended, returns the next
+ * step, as an event that the caller must pass to the Raft core. Otherwise returns NULL. Call it after each
+ * event that the Raft core has handled. */
 const struct core_event *membership_continue(struct membership *m);
-/* Call this while this node's disk is full or hangs. Returns an event for the Raft core that transfers the
- * leadership to a better voter, or NULL. `fails` is true if the disk can't store anything, and false if it is
- * full but still has its reserved space. */
+/* Chooses a voter to take over the leadership from this node, whose disk is full or hangs. Returns the event
+ * that transfers the leadership, which the caller must pass to the Raft core. Returns NULL if there is
+ * nothing to do, for example because no voter is better off. `fails` is true if this node's disk can't store
+ * anything, and false if the disk is full but still has its reserved space. */
 const struct core_event *membership_hand_over(struct membership *m, bool fails);
 /* Ends the client's change of the voters, if there is one, with the result `err`. Also ends a transfer of the
  * leadership. */
@@ -60,6 +67,7 @@ void membership_directory_reported(struct membership *m, int32_t node);
  * voters. That node reports that the list of voters at entry `index` lacks this server, and that an entry of
  * `epoch` has committed. */
 bool membership_accepts_removal(const struct membership *m, int32_t epoch, uint64_t index);
-/* Call this at each heartbeat. If a voter has registered with another endpoint than the log's list of voters
- * has, the leader gets an event for the Raft core that records the new endpoint. Otherwise returns NULL. */
+/* Keeps the voters' addresses in the log up to date. If this node leads, and a voter has registered with an
+ * address that differs from that in the log's list of voters, returns an event that records the new address.
+ * The caller must pass that event to the Raft core. Otherwise returns NULL. Call this at each heartbeat. */
 const struct core_event *membership_record_endpoints(struct membership *m);

@@ -22,19 +22,19 @@ struct messages {
     struct peers *peers; /* each message updates what is known of its sender or receiver */
 };
 
-/* Sends a message to a node. The caller has already set the server ids in `out`. Returns false if the message
- * was dropped. */
+/* Encodes the message `out` with the sender's `epoch`, and sends it to `node`. The caller has already set the
+ * Raft server ids of the sender and the receiver in `out`. Returns false if the message was dropped. */
 bool message_send(const struct quorum_env *env, int32_t node, int32_t epoch, Quorum__Message out);
 /* Sends one of the messages that a step of the Raft core has produced (core_effects.messages). */
 void messages_send(struct messages *m, const struct raft_message *message);
-/* Sends an extra heartbeat to each voter that has stored the entry with the index `least`. The heartbeat is
- * an empty append that follows the entry with the index `at`. */
+/* Sends an extra Raft heartbeat to each other voter that has stored the log at least up to the index `least`.
+ * The heartbeat is an append message without entries, whose previous index is `at`. */
 void messages_send_heartbeats(struct messages *m, uint64_t at, uint64_t least);
-/* Tells a node that this node's disk is empty (initial_voters.h). With `wants_response`, that node is asked
- * to respond if its own disk is empty too. */
+/* Tells `node` that this node's disk is empty, so that the fixed voters can agree to begin a new log
+ * (initial_voters.h). With `wants_response`, `node` is asked to respond if its own disk is empty too. */
 void messages_send_empty_disk(struct messages *m, int32_t node, bool wants_response);
-/* Finds out whether this server was removed from the voters. It sends vote requests that can't be granted,
- * and a receiver that knows of the removal responds with a Removed message. */
+/* Asks the voters whether this server was removed from the quorum. The question is a pre-vote request that
+ * can't be granted. A voter that knows of the removal responds with a Removed message. */
 void messages_ask_if_removed(struct messages *m);
 
 /* Decodes a message into the arena, and checks everything that can be checked without this node's log.
@@ -47,7 +47,7 @@ bool message_read_entries(const Quorum__Message *in, struct entries *out);
 
 struct received {
     /* The decoded message. NULL if the message is to be ignored: it is invalid, has an unknown kind, is for
-     * another server, or comes from an untrusted server. */
+     * another server, or comes from a server whose messages this node doesn't accept (peers_is_trusted()). */
     const Quorum__Message *message;
     struct raft_message raft; /* the message in the raft library's form, if the Raft core handles this kind */
     struct entries entries;   /* the entries, if the message is an append */

@@ -34,10 +34,10 @@ enum err metadata_snapshot_list_read(struct io *io, const char *dir, struct meta
  * -1 if there are fewer than `keep` snapshots. */
 enum err metadata_snapshot_prune(struct io *io, const char *dir, int keep, int64_t *oldest);
 
-/* Loads a snapshot's file into a sealed image and a list of voters. If `part` is true, reads the temporary
- * file of a snapshot that was fetched from another node. An error about the format means that the file is
- * damaged. E_INCONSISTENT_CLUSTER_ID means that a batch has a wrong stamp, so it belongs to another cluster
- * or another place (stamp.h). */
+/* Loads a snapshot's file into a sealed (immutable) metadata image and a list of voters. If `part` is true,
+ * reads the temporary file of a snapshot that was fetched from another node. An error about the format means
+ * that the file is damaged. E_INCONSISTENT_CLUSTER_ID means that a batch is marked as belonging to another
+ * cluster, or to another position (stamp.h). */
 enum err metadata_snapshot_load(struct io *io, const char *dir, const char *cluster_id, struct snapshot_id id,
                                 bool part, struct free_list *g, struct image **image, struct voters *voters);
 
@@ -70,9 +70,9 @@ struct metadata_snapshot_writer {
     struct file *file; /* NULL before the first step */
     int64_t at;        /* the number of bytes written so far */
 };
-/* Prepares to write `image` as the snapshot `id`. No file is touched before the first
+/* Prepares `w` to write `image` as the snapshot `id`. No file is touched before the first
  * metadata_snapshot_write_next(). `dir` and `cluster_id` aren't copied. Between the image's last record and
- * id.offset, the log may have only control batches. */
+ * id.offset, the metadata log may have only control batches. */
 void metadata_snapshot_start(struct metadata_snapshot_writer *w, struct io *io, const char *dir,
                              const char *cluster_id, struct snapshot_id id, const struct image *image,
                              const struct voters *voters);

@@ -37,18 +37,22 @@ struct observer {
     /* The offset that had committed when this node first learned of the current leader. The observer has
      * caught up when it reaches this offset. */
     int64_t goal;
-    int contradictions; /* how many responses in a row have contradicted this node's log (rule 6) */
+    /* How many fetch responses in a row have shown that the voter's log differs from this node's log (rule
+     * 6). */
+    int contradictions;
     bool fetch_pending; /* an ops.fetch() awaits its response */
     bool running;
     struct timer pause;
 };
 
-/* Starts the observer. `again` is true if this node was already an observer before its files were
- * reopened. */
+/* Starts the observer, which copies the metadata log from the voters without voting. `again` is true if this
+ * node was already an observer before its files were reopened; it then keeps what it knows about the
+ * leader. */
 void observer_start(struct observer *o, bool again);
 void observer_stop(struct observer *o);
 bool observer_caught_up(const struct observer *o);
-/* Fetches the next batches of the log. Call it when all entries fetched so far have been delivered. */
+/* Asks the voters for the next batches of the metadata log, through quorum_ops.fetch. Call it when all
+ * entries fetched so far have been delivered to the rest of the node. */
 void observer_fetch(struct observer *o);
 /* Fetches again after a back-off, because a response was unusable. */
 void observer_fetch_later(struct observer *o);

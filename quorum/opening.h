@@ -16,7 +16,8 @@ struct opened {
      * fixed voters (initial_voters.h). */
     bool empty;
     int64_t log_start;
-    /* The files are Kafka's, and weir must first take them over (takeover.h). Nothing was loaded. */
+    /* True if Kafka has written the log's files, so that weir must first take them over (takeover.h). In that
+     * case, nothing was loaded. */
     bool takes_over;
 };
 
@@ -25,10 +26,10 @@ struct opened {
  * afterwards, even after an error. */
 enum err opening_read(struct quorum_files *d, const struct voters *first, struct opened *out);
 
-/* Opens the log, and determines whether this node is a voter or an observer. `fetches` is true if this node
- * is able to be an observer. `begins` is true if the fixed voters have agreed to begin a new log; this node's
- * log then has at most its first batch. An error is also stored in d->err, and `out` then needs no
- * freeing. */
+/* Opens the metadata log, loads it into `out`, and determines whether this node is a voter or an observer (a
+ * node that copies the log without voting). `fetches` is true if this node is able to be an observer.
+ * `begins` is true if the fixed voters have agreed to begin a new log; this node's log then has at most its
+ * first batch. An error is also stored in d->err, and `out` then needs no freeing. */
 enum err opening_load_and_choose_role(struct quorum_files *d, bool fetches, bool begins, struct opened *out);
 /* Frees everything in `o` of which the caller hasn't taken ownership. */
 void opened_drop(struct opened *o, struct free_list *g);

@@ -14,15 +14,18 @@ struct peer {
     bool dead;
     /* The fields below are known only while this node leads. */
     struct quorum_progress progress;
-    int64_t end_at_last_response; /* the end of this node's log when the peer last responded */
+    /* The end offset that this node's own log had when the peer last responded. */
+    int64_t end_at_last_response;
     /* When the peer last responded; 0 if it hasn't responded to this leader yet. */
     int64_t responded_ns;
-    /* The last round in which the peer confirmed that this node leads (peers_begin_round()). */
+    /* The number of the last round in which the peer confirmed that this node still leads. A round is one
+     * such question to all voters (peers_begin_round()). */
     int64_t confirmed;
     bool on_reserve; /* the peer's disk is full, so the peer uses its reserved space */
     /* The index of the first entry in the last append that was sent to the peer. */
     uint64_t probed;
-    /* The peer gets no further large append before this time, unless it responds. */
+    /* Until this time, the leader sends the peer no further append message with a large entry, unless the
+     * peer responds. */
     int64_t bulk_until_ns;
 };
 
@@ -34,8 +37,9 @@ struct peers {
     struct {
         int32_t node, epoch;
         uint64_t first_commit; /* the commit index in this leader's first append */
-        int64_t round;         /* the round number (peers_begin_round()) in this leader's last append */
-    } leader;                  /* the last leader that sent an append */
+        /* The number of this leader's newest request to confirm its leadership (peers_begin_round()). */
+        int64_t round;
+    } leader; /* the last leader that sent an append */
 
     /* ---- peers.c's own ---- */
     int64_t leader_ns;    /* the last time at which this node led, or heard from a leader */
@@ -45,7 +49,9 @@ struct peers {
     struct {
         int32_t id;
         struct uuid directory_id; /* as reported by the node; zero if this slot is free */
-        bool is_suspended;        /* the directory id may be outdated, so it counts as not reported */
+        /* True if the directory id may be outdated, so that it is treated as if the node had reported
+         * none. */
+        bool is_suspended;
     } nodes[NODES_MAX];
 };
 
@@ -69,7 +75,8 @@ struct uuid peers_directory(const struct peers *p, int32_t node);
 bool peers_directory_differs(const struct peers *p, int voter);
 /* Returns true if the voter has recently responded to this leader, or is this node itself. */
 bool peers_is_responsive(const struct peers *p, int voter);
-/* True if this node was elected less than an election timeout ago, and a voter that may be alive hasn't responded yet. */
+/* Returns true if this node was elected leader less than an election timeout ago, and a voter that may be
+ * alive hasn't responded to it yet. */
 bool peers_is_first_response_pending(const struct peers *p);
 void peers_describe_voters(const struct peers *p, const struct voters *v, struct quorum_view *out);
 
@@ -86,9 +93,10 @@ void peers_note_append(struct peers *p, int32_t node, int32_t epoch, uint64_t co
 int32_t peers_leader(const struct peers *p);
 /* Returns true if this node doesn't lead, and has received no append for peers_timeout_ns(). */
 bool peers_is_long_leaderless(const struct peers *p);
-/* These two return true if this node should stand for election at once, without waiting for the election
- * timeout. The first does so when the leader's process is dead. The second does so when a candidate can't
- * win, because its log is shorter than this node's.
+/* Both functions return true if this node should stand for election at once, without waiting for the election
+ * timeout. peers_should_replace_leader() does so when the leader's process is dead.
+ * peers_should_replace_candidate() does so when the candidate that has sent `request` can't win, because its
+ * log is shorter than this node's.
  *
  * An early election is safe, because a candidate that lacks committed entries isn't elected. Only one voter
  * stands at a time, so the votes aren't split. If that voter fails, the election timeout follows as usual. */
@@ -98,12 +106,14 @@ bool peers_should_replace_candidate(const struct peers *p, const struct raft_req
 /* ---- while this node leads ---- */
 void peers_note_response(struct peers *p, int voter, const struct raft_append_entries_result *r,
                          bool on_reserve, int64_t round);
-/* Limits an append to a voter. The raft library wants to send the entries from index `first` up to `end`.
- * Returns `end`, or a lower index if fewer entries should be sent. */
+/* Limits how many entries the leader sends to a voter while it doesn't know where that voter's log ends, or
+ * when it repeats an append. The raft library wants to send the entries from index `first` up to, but not
+ * including, `end`. Returns `end`, or a lower index if fewer entries should be sent. */
 uint64_t peers_limit_append(struct peers *p, int voter, uint64_t first, uint64_t end);
 /* Begins a round in which the voters confirm that this node still leads. Each append carries the number of
  * the newest round, and each response repeats that number. With its response, a voter confirms that it knew
  * of no later epoch when that round began. */
 void peers_begin_round(struct peers *p);
-/* Returns the last round in which a majority has confirmed that this node leads. */
+/* Returns the number of the last round in which a majority of the voters has confirmed that this node still
+ * leads. A round is one such question to all voters (peers_begin_round()). */
 int64_t peers_confirmed_round(const struct peers *p);

@@ -9,11 +9,13 @@
  *
  *     <metadata.log.dir>/__cluster_metadata-0/   the log, its snapshots and the vote (quorum_files.h)
  *
- * Loop:   all calls and callbacks run on the control loop. Files are written on a DISK loop, a thread of the
- *         quorum's own, so no call waits for a disk.
+ * Loop:   all calls and callbacks run on the control loop. The log and the snapshots are written on a DISK
+ *         loop, a thread of the quorum's own. The control loop waits for the disk only to store a new epoch
+ *         or vote (storage.h), and during a takeover from Kafka (takeover.h).
  * Memory: the caller owns a struct quorum_entry, and must keep the struct and its bytes valid until `done`.
- * Order:  entries commit in the order in which they were submitted, and many entries share one sync. No
- *         callback runs inside a call.
+ * Order:  entries commit in the order in which they were submitted, and many entries share one sync. A
+ *         request's `done` never runs inside the call that made the request. The callbacks of struct
+ *         quorum_ops may run inside a call, such as quorum_deliver().
  * Errors: the first failed file operation stops the quorum. ops.failed() reports the error once, and pending
  *         and later entries end with that error. Whatever was reported as committed is still there after the
  *         next start.
@@ -21,8 +23,8 @@
  *         used up too, a leader hands its leadership to a voter that has stored more. If there is no such
  *         voter, entries wait, in order, until the disk has space. Snapshots are postponed, and so is the
  *         quorum's start. Only a new epoch or vote can't wait: without space for weir-quorum-state, the
- *         quorum fails with E_FULL. After quorum_end_waits(), nothing waits for space, and a full disk is an
- *         error. */
+ *         quorum fails with E_FULL. After quorum_end_waits(), nothing waits for space, and a full disk is
+ *         an error. */
 #pragma once
 #include "base/call.h"
 #include "base/containers/histogram.h"
@@ -36,8 +38,8 @@ struct quorum;
 struct quorum_entry {
     struct msg msg; /* private to the quorum */
     void *owner;    /* private to the quorum */
-    /* One record batch, with its base offset and epoch already set. The quorum writes its stamp (stamp.h)
-     * into these bytes. */
+    /* One record batch, with its base offset and epoch already set. The quorum changes these bytes: it adds a
+     * stamp, which ties the batch to this cluster, offset and epoch (stamp.h). */
     struct slice bytes;
     int64_t base_offset;
     int64_t last_offset;
@@ -46,15 +48,17 @@ struct quorum_entry {
 
 enum {
     QUORUM_VOTERS_MAX = 7,
-    /* The most bytes of committed batches that are delivered in one turn of the loop. A single larger
-     * batch is still delivered whole. */
+    /* The most bytes of committed batches that the quorum passes to its callbacks in one iteration of the
+     * event loop. A single larger batch is still passed whole. */
     QUORUM_STEP_BYTES = 1 << 14
 };
 
 struct quorum_settings {
-    const char *dir;               /* metadata.log.dir, which must exist */
-    atomic_uint *reserve_releases; /* a counter that is passed to log_reserve_update() */
-    /* Goes into each batch's stamp (stamp.h). The string must outlive the quorum. */
+    const char *dir; /* metadata.log.dir, which must exist */
+    /* Counts how often the reserved disk space was released (log/dir/reserve.h). */
+    atomic_uint *reserve_releases;
+    /* The cluster id, with which each batch is marked as belonging to this cluster (stamp.h). The string must
+     * outlive the quorum. */
     const char *cluster_id;
     int32_t node_id;
     struct uuid directory_id;
@@ -71,7 +75,8 @@ struct quorum_settings {
      * same at every start, until QUORUM_UPGRADE. If false, a new log begins with kraft.version 1, where
      * voters can be added and removed at run time. */
     bool fixed;
-    /* This node never creates a new log. It is an observer until its directory is added to the voters. */
+    /* If true, this node never creates a new log. It copies the log as an observer, without voting, until its
+     * directory is added to the voters. */
     bool joins;
     bool observes; /* this node is an observer and never votes */
     /* quorum.election.ms, a setting that only weir has: how long the leader may be silent before an election
@@ -90,15 +95,15 @@ struct quorum_settings {
 };
 
 struct quorum_ops {
-    /* Called before loaded(), for each topic that the committed log has deleted. From the first image alone,
-     * the broker couldn't tell a deleted topic from a topic that is missing because the metadata was restored
-     * from an older backup (delivery.h). If the deletion is part of a metadata transaction, it may still be
-     * aborted. May be NULL. */
+    /* Called while the node starts, before loaded(), for each topic that the committed log has deleted. From
+     * the first metadata image alone, the broker couldn't tell a deleted topic from a topic that is missing
+     * because the metadata was restored from an older backup (delivery.h). If the deletion is part of a
+     * metadata transaction, the deletion may still be aborted. May be NULL. */
     void (*topic_deleted)(void *arg, const struct image_topic *topic);
-    /* Delivers the first committed image, and the caller gets the reference to it. Called once, before any of
-     * the callbacks below, when this node first leads or has caught up with a leader. An older image is never
-     * delivered, because the directories of partitions that were created since would look as if they belonged
-     * to no partition. */
+    /* Delivers the node's first image of the committed metadata, and the callback gets the reference to that
+     * image. Called once, before any of the callbacks below, when this node first leads or has caught up with
+     * a leader. An older image is never delivered, because the broker would take the directories of
+     * partitions that were created since for strays. */
     void (*loaded)(void *arg, struct image *image);
     /* Called when the quorum's leader has changed. `leader` is -1 if the leader is unknown. `self` is true if
      * this node leads and its first entry has committed; the next record then gets `next_offset`. While this
@@ -106,13 +111,13 @@ struct quorum_ops {
      * the next. */
     void (*leader)(void *arg, int32_t leader, int32_t epoch, bool self, int64_t next_offset);
     /* Called on the leader when the quorum has appended a control batch of its own, so that the caller's next
-     * record gets `next_offset`. This is the only callback that runs inside the call that caused it. Neither
-     * this callback nor send() may call the quorum. */
+     * record gets the offset `next_offset`. This callback and send() run in the middle of a step of the Raft
+     * algorithm, so neither may call the quorum. */
     void (*skipped)(void *arg, int64_t next_offset);
-    /* Delivers a committed batch that another node has submitted, or one of this node whose `done` had
-     * reported an error. If the callback can't apply the batch, it returns an error and fills `why`, and the
-     * quorum fails with that error. So no later batch is applied, and no snapshot is written without this
-     * batch. */
+    /* Asks the caller to apply a committed batch to its metadata. Either another node has submitted the
+     * batch, or this node has, but the submission's callback `done` reported an error. If the callback can't
+     * apply the batch, it returns an error and fills `why`, and the quorum fails with that error. So no later
+     * batch is applied, and no snapshot is written without this batch. */
     enum err (*committed)(void *arg, struct slice batch, char why[REFUSAL_TEXT_MAX]);
     /* Called when a snapshot from the leader has replaced this node's metadata. The caller gets the reference
      * to the new image. */
@@ -136,10 +141,11 @@ struct quorum_ops {
     /* Sends a FetchSnapshot request to a voter, for the piece of the snapshot that begins at byte `at`. Pass
      * the response to quorum_snapshot_piece(). */
     void (*fetch_snapshot)(void *arg, int32_t node, struct snapshot_id id, int64_t at);
-    /* Called on an observer, to fetch committed batches from `offset` on. `epoch` is the epoch of the batch
-     * before `offset`, or -1 if there is no such batch. Pass the response to quorum_fetched() once there is
-     * something new. If a voter doesn't respond, the callback's owner tries the next voter. There is one
-     * fetch at a time, and none after quorum_stop(). NULL if this node is never an observer. */
+    /* Called on an observer (a node that doesn't vote), to fetch committed batches from the voters, from
+     * `offset` on. `epoch` is the epoch of the batch before `offset`, or -1 if there is no such batch. Pass
+     * the response to quorum_fetched() once there is something new. If a voter doesn't respond, the
+     * callback's owner tries the next voter. There is one fetch at a time, and none after quorum_stop(). NULL
+     * if this node is never an observer. */
     void (*fetch)(void *arg, int64_t offset, int32_t epoch);
     /* Called when the log has a new list of voters, which quorum_view() returns. The list may not have
      * committed yet, and may still be undone. The caller should connect to the new voters at once, because a
@@ -191,7 +197,8 @@ void quorum_fetched(struct quorum *q, const struct quorum_fetched *f);
 void quorum_submit(struct quorum *q, struct quorum_entry *e);
 enum directory_source {
     DIRECTORY_FROM_HELLO, /* the node has named its directory id on a new connection */
-    /* The id comes from a Fetch request, and can only confirm the id of the last hello. */
+    /* The directory id comes from a Fetch request. Such an id counts only if it equals the id that the node
+     * last named on a new connection. */
     DIRECTORY_FROM_FETCH
 };
 /* Tells the quorum which metadata directory a node has reported. Call this before delivering that node's
@@ -202,7 +209,8 @@ void quorum_note_directory(struct quorum *q, int32_t node, const struct uuid *id
  * then dropped and logged. A field or a kind of message that only a later version of weir knows is ignored,
  * and doesn't count as malformed. */
 bool quorum_deliver(struct quorum *q, int32_t node, struct slice bytes);
-/* The response to ops.fetch_snapshot(): either one piece of a file of `size` bytes, or an error. */
+/* Passes the response to ops.fetch_snapshot() to the quorum. The response is either the error `err`, or the
+ * piece `bytes` that begins at byte `at` of a snapshot file of `size` bytes. */
 void quorum_snapshot_piece(struct quorum *q, struct snapshot_id id, int64_t at, int64_t size,
                            struct slice bytes, enum err err);
 /* Tells the quorum that the node's process has certainly ended: its connections are closed, and its port
@@ -226,9 +234,10 @@ struct quorum_confirm {
 void quorum_confirm(struct quorum *q, struct quorum_confirm *c);
 
 /* A request for quorum_read(), which reads a part of the committed log or of a snapshot, for Fetch,
- * FetchSnapshot and tools. The caller prepares `call` with call_begin(), on any loop. The quorum's DISK loop
- * returns that call when it has read, and always before quorum_stop() ends. The possible errors are
- * E_SNAPSHOT_NOT_FOUND, E_POSITION_OUT_OF_RANGE, E_OFFSET_OUT_OF_RANGE and E_KAFKA_STORAGE_ERROR. */
+ * FetchSnapshot and tools. The caller prepares the field `call` with call_begin(), on any event loop. The
+ * quorum's disk thread completes that call when it has read the data, and always before quorum_stop() ends.
+ * The possible errors are E_SNAPSHOT_NOT_FOUND, E_POSITION_OUT_OF_RANGE, E_OFFSET_OUT_OF_RANGE and
+ * E_KAFKA_STORAGE_ERROR. */
 struct quorum_read {
     struct msg call;
     void *owner;    /* private to the quorum */
@@ -237,7 +246,8 @@ struct quorum_read {
      * gives none. */
     int32_t last_epoch;
     size_t max_bytes;
-    /* The reader may have uncommitted batches, and truncates those that differ from this log. */
+    /* True if the reader is one, like a Kafka broker, whose own log may end with uncommitted batches. Such a
+     * reader truncates the batches that differ from this log. */
     bool truncates;
     bool is_snapshot;
     struct snapshot_id snapshot;
@@ -246,8 +256,8 @@ struct quorum_read {
     struct log_range range; /* the piece of a snapshot's file; the caller must drop it */
     struct bytes batches;   /* the batches from the log; the caller must drop them */
     int64_t log_start, committed, size;
-    /* Only with `truncates`: the reader's log can agree with this log only before this log's start, so the
-     * reader must fetch the snapshot. */
+    /* True if the reader must fetch the snapshot, because the reader's log can agree with this log only at
+     * offsets that this log has already deleted. Set only if `truncates` is true. */
     bool needs_snapshot;
     bool diverges;             /* this log and the reader's log differ before `offset` */
     int32_t ours_epoch;        /* if the logs differ: this log's latest epoch that isn't above last_epoch */
@@ -259,8 +269,8 @@ struct quorum_read {
 void quorum_read(struct quorum *q, struct quorum_read *r);
 /* Writes a snapshot of the committed image now, unless one is being written. */
 void quorum_snapshot(struct quorum *q);
-/* Asks for a snapshot that covers all records before `offset`. Until such a snapshot exists, a new snapshot
- * counts as due. */
+/* Asks the quorum to write a snapshot that covers all records before `offset`. Until such a snapshot exists,
+ * the quorum treats a new snapshot as due. */
 void quorum_require_snapshot(struct quorum *q, int64_t offset);
 
 /* quorum_change() adds or removes one voter (KIP-853), or raises kraft.version. Only the leader accepts a
@@ -335,11 +345,11 @@ static inline int quorum_view_voter(const struct quorum_view *v, int32_t node)
     return -1;
 }
 
-/* Call this once when the node is about to stop. From then on a full disk is an error, also for writes that
- * are already waiting for space. Unless this node is the only voter, it no longer counts as the leader, and
- * its submitted entries fail. */
+/* Makes the quorum stop waiting for free disk space. From then on a full disk is an error, also for writes
+ * that are already waiting for space. Unless this node is the only voter, it no longer counts as the leader,
+ * and its submitted entries fail. Call this once, when the node is about to stop. */
 void quorum_end_waits(struct quorum *q);
 /* Stops the quorum. Waits until the submitted entries are stored, but doesn't wait for disk space. Writes a
- * snapshot if the log has grown much since the last snapshot. Then closes the files, frees `q`, and returns
- * the call `stopped` (base/call.h). */
+ * snapshot if the log has grown much since the last snapshot. Then closes the files, frees `q`, and completes
+ * the asynchronous call `stopped` (base/call.h). */
 void quorum_stop(struct quorum *q, struct msg *stopped);

@@ -48,11 +48,15 @@ struct quorum_files {
      * file is first written. */
     struct file *end_file;
     int64_t reached; /* the offset that weir-log-end records; -1 if it records none */
-    /* The log must reach at least this offset, or else it has lost its end. */
+    /* The end offset that the log is known to have had before this start. If the log ends earlier, records at
+     * its end are missing. 0 if no end is required. */
     int64_t least;
-    bool gives_up;                      /* set this before loading, to accept a log that has lost its end */
-    bool takes_over;                    /* set this before loading, to open Kafka's files (takeover_log.h) */
-    bool lacks;                         /* the log ends before the offset `least`, so it has lost its end */
+    /* Set this before loading, to accept a log from whose end synced records are missing. */
+    bool gives_up;
+    /* Set this before loading, to open files that Kafka has written (takeover_log.h). */
+    bool takes_over;
+    /* The log ends before the offset in `least`, so synced records are missing from its end. */
+    bool lacks;
     enum kafka_state_owner kafka_state; /* which program wrote the file quorum-state that loading found */
     struct stored_batches stored;
     struct free_list free_list;
@@ -66,16 +70,16 @@ struct quorum_files {
     char what[600];  /* the file and the operation that failed, for the log */
 };
 
-/* `settings` must stay valid until quorum_files_close(). */
+/* Initializes `d`. `settings` must stay valid until quorum_files_close(). */
 void quorum_files_init(struct quorum_files *d, struct io *io, const struct quorum_settings *settings);
 /* Opens the log, and reads weir-quorum-state and the newest intact snapshot. *image gets the snapshot's
  * metadata, or NULL if there is no snapshot. In an empty directory, a new log begins with the voters in
  * `first`, if `first` lists any. */
 enum err quorum_files_load(struct quorum_files *d, const struct voters *first, struct image **image,
                            struct quorum_state *state);
-/* Loads a snapshot with metadata_snapshot_load(). A controller needs the Raft indexes that only weir's
- * snapshots have, except while it takes over Kafka's files. Returns E_INCONSISTENT_VOTER_SET if it needs
- * those indexes and they are missing. */
+/* Loads the snapshot `id` with metadata_snapshot_load(). If `part` is true, reads the temporary file of a
+ * fetched snapshot. Returns E_INCONSISTENT_VOTER_SET if this node is a controller, and the snapshot lacks the
+ * Raft indexes that only weir writes. That check is skipped while the controller takes over Kafka's files. */
 enum err quorum_files_load_snapshot(struct quorum_files *d, struct snapshot_id id, bool part,
                                     struct image **image, struct voters *voters);
 /* Appends a control batch that lists the voters to the log, and syncs the log. */
@@ -87,7 +91,7 @@ enum err quorum_files_read_entries(struct quorum_files *d, int32_t epoch, struct
 /* Stores `err` in d->err, and the failed operation in d->what, unless an earlier error is already stored.
  * Returns d->err. */
 enum err quorum_files_record_error(struct quorum_files *d, enum err err, const char *what);
-/* Writes weir-quorum-state. */
+/* Stores the Raft epoch and the vote in the file weir-quorum-state. */
 enum err quorum_files_write_state(struct quorum_files *d, const struct quorum_state *state);
 /* Appends complete batches, whose offsets and epochs are already set. E_FULL isn't stored in d->err, so the
  * caller may try again after it. */
@@ -99,7 +103,7 @@ enum err quorum_files_sync(struct quorum_files *d);
  * next start: beyond the recorded end, a zeroed sector counts as an incomplete append, and the rest of the
  * log is dropped. */
 void quorum_files_sync_end(struct quorum_files *d);
-/* The truncation is on disk on return. */
+/* Truncates the metadata log at `offset`. The truncation is on disk when the function returns. */
 enum err quorum_files_truncate(struct quorum_files *d, int64_t offset);
 /* Replaces this node's log with a snapshot that was completely fetched from the leader. Gives the snapshot's
  * file its final name, and begins an empty log after the snapshot. */
@@ -111,8 +115,8 @@ enum err quorum_files_restart_log(struct quorum_files *d);
 enum err quorum_files_snapshot_step(struct quorum_files *d, struct snapshot_id id, const struct image *image,
                                     const struct voters *voters, bool *more);
 /* Returns the first offset that other nodes can read from this log. Earlier batches may still be on the disk,
- * but the list in stored_batches.h doesn't confirm them, so a reader of those offsets gets the snapshot
- * instead. */
+ * but this node has no stored checksums with which to verify them (stored_batches.h). A reader of those
+ * offsets gets the snapshot instead. */
 int64_t quorum_files_log_start(const struct quorum_files *d);
 /* Reads a part of the committed log or of a snapshot. A storage error is also kept in d->err. */
 void quorum_files_read(struct quorum_files *d, struct quorum_read *r);

@@ -35,8 +35,8 @@
 #include "quorum/quorum.h"
 
 enum {
-    /* A recovery raises the epoch by this much, which is more elections than the lost voters can have
-     * held. */
+    /* A recovery of the quorum raises the Raft epoch by this much. That is more than the number of elections
+     * that the missing voters can have held without this node. */
     RECOVER_EPOCHS = 1000,
     /* The highest epoch from which a recovery is allowed, so that epochs are left for later elections. */
     RECOVER_EPOCH_MAX = INT32_MAX - 1000 * RECOVER_EPOCHS
@@ -44,7 +44,8 @@ enum {
 
 enum {
     RECOVER_VOTERS = 1, /* accept that the other voters are lost for good */
-    /* Accept that the end of the log, which this voter had once stored, is lost for good. */
+    /* The operator accepts that records at the end of the log, which this voter had once stored, are gone for
+     * good. */
     RECOVER_END = 2
 };
 
@@ -53,18 +54,21 @@ struct recovery {
     int64_t log_start, end; /* the log's first offset and its next offset */
     int32_t epoch;          /* the newest epoch; after a rewrite, the epoch of the new list of voters */
     int64_t committed;      /* all records before this offset have certainly committed; 0 if unknown */
-    /* The end offset that the log once had. It is also set after E_OFFSET_OUT_OF_RANGE. */
+    /* The end offset that the log had when it was last synced. This field is set even if recover() returns
+     * E_OFFSET_OUT_OF_RANGE, which means that the log now ends earlier. */
     int64_t reached;
-    bool votes;            /* this directory is among the voters */
-    bool alone;            /* this directory was the only voter */
-    bool lacked;           /* the end of the log was missing, and that loss is now accepted */
-    bool has_wrong_stamps; /* some batches are stamped for another cluster, offset or epoch (rule 8) */
-    char what[600];        /* the file that failed, and what was being done */
+    bool votes;  /* this directory is among the voters */
+    bool alone;  /* this directory was the only voter */
+    bool lacked; /* the end of the log was missing, and that loss is now accepted */
+    /* Some batches are marked as belonging to another cluster, offset or epoch (rule 8). */
+    bool has_wrong_stamps;
+    char what[600]; /* the file that failed, and what was being done */
 };
 
-/* Inspects or recovers a metadata directory. Of `settings`, it uses dir, node_id, directory_id and the
- * settings of the log. `gives_up` has the flags RECOVER_VOTERS and RECOVER_END; with 0, the directory is only
- * inspected. The errors:
+/* Makes this node the only voter of the quorum, or only inspects its metadata directory. `gives_up` says
+ * which losses the operator accepts: the other voters (RECOVER_VOTERS), or the end of this log (RECOVER_END).
+ * With 0, the directory is only inspected. Of `settings`, the function uses dir, node_id, directory_id and
+ * the settings of the log. The errors:
  *   E_OFFSET_OUT_OF_RANGE    the end of the log is missing, and RECOVER_END isn't set
  *   E_INVALID_REQUEST        this node is already the only voter, and no flag is set
  *   E_UNKNOWN_LEADER_EPOCH   out->epoch is above RECOVER_EPOCH_MAX

@@ -20,7 +20,9 @@ struct snapshots {
     int64_t required_offset; /* a snapshot is due until one covers all records before this offset */
 
     /* ---- snapshots.c's own ---- */
-    int64_t covered_bytes; /* the part of delivery->bytes that the newest snapshot covers */
+    /* How many of the log's bytes that were delivered since the start (delivery->bytes) the newest snapshot
+     * covers. */
+    int64_t covered_bytes;
     /* When the next snapshot is due. 0 if nothing has committed since the newest snapshot. */
     int64_t due_ns;
     bool postponed;     /* a full disk postponed the last snapshot, so the next one waits until due_ns */
@@ -34,10 +36,12 @@ struct snapshots {
 };
 
 void snapshots_take_if_due(struct snapshots *s, bool due_now);
-/* Begins a last snapshot before the node stops, if one is worthwhile. Returns false if no snapshot was
- * begun. */
+/* Begins to write a last snapshot before the node stops, if the log has grown enough since the previous
+ * snapshot. Returns false if no snapshot was begun. */
 bool snapshots_take_last(struct snapshots *s);
-void snapshots_on_written(struct snapshots *s, bool good); /* call it from the callback storage.written() */
+/* Ends the writing of a snapshot, and releases the snapshot's image. If `good` is false, the snapshot is
+ * tried again later. Call this from the callback storage.written(). */
+void snapshots_on_written(struct snapshots *s, bool good);
 /* Returns how many entries should stay in memory although the newest snapshot covers them, for voters that
  * lag. */
 unsigned snapshots_count_trailing_entries(const struct snapshots *s);
@@ -49,6 +53,6 @@ bool snapshots_fetch(struct snapshots *s, int32_t node, uint64_t index, struct s
 /* Handles one fetched piece of a snapshot, or the error of its fetch. Implements quorum_snapshot_piece(). */
 void snapshots_on_piece(struct snapshots *s, struct snapshot_id id, int64_t at, int64_t size,
                         struct slice bytes, enum err err);
-/* Cancels the fetch of a snapshot. The callback fetched() follows only if a piece is being written right
- * now. */
+/* Cancels the fetch of a snapshot from another node. If a piece of the snapshot is being written to the disk
+ * right now, the callback s->fetched still runs afterwards. Otherwise that callback doesn't run. */
 void snapshots_cancel_fetch(struct snapshots *s);

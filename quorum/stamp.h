@@ -25,8 +25,9 @@ static inline bool has_stamp(const struct batch_view *v)
 void stamp_log_batches(struct slice batches, const char *cluster_id);
 bool stamps_fit_log(struct slice batches, const char *cluster_id);
 
-/* These two write and check the stamps of batches of the snapshot `id`. `batches` begins at byte `position`
- * of the snapshot's file. */
+/* stamp_snapshot_batches() writes a stamp into each batch of the snapshot `id`. The stamp is a number that
+ * ties the batch to this cluster and to its position in this snapshot. stamps_fit_snapshot() returns false if
+ * a batch has a wrong stamp. `batches` begins at byte `position` of the snapshot's file. */
 void stamp_snapshot_batches(struct slice batches, const char *cluster_id, struct snapshot_id id,
                             int64_t position);
 bool stamps_fit_snapshot(struct slice batches, const char *cluster_id, struct snapshot_id id,

@@ -3,7 +3,8 @@
  * writes that arrive during one sync share the next sync. This node's own snapshots are written between those
  * writes, step by step.
  *
- * Loop:   calls and callbacks run on the control loop. Only the storing of a vote waits for the disk.
+ * Loop:   calls and callbacks run on the control loop. Only storage_write_vote() and
+ *         storage_close_epoch_to_kafka() wait for the disk.
  * Order:  writes end in the order in which they were requested. A write that ends without an error is on
  *         disk.
  * Errors: the first error is reported once, through `failed`, and ends all writes.
@@ -51,12 +52,14 @@ struct storage_piece {
 struct storage_changes {
     bool begin_log;             /* create a new log, as the fixed voters have agreed (initial_voters.h) */
     struct snapshot_id install; /* replace the log with this fetched snapshot, unless its offset is 0 */
-    /* If not 0: record that the list of voters at this Raft index has removed this server. */
+    /* The Raft index of a list of voters that has removed this server from the quorum, or 0. If it isn't 0,
+     * the removal is recorded in weir-quorum-state. */
     int64_t removed_by;
-    /* The broker has been given all records before this offset, so the reopened log must still reach it. With
-     * `removed_by`, the log is truncated there. */
+    /* The rest of the node has already applied all records before this offset, so the reopened log must still
+     * reach this offset. If `removed_by` is set, the log is truncated at this offset. */
     int64_t delivered;
-    /* If this names any voters, take part in a takeover from Kafka (takeover.h). */
+    /* If this field names any voters, this node must join the election with which other controllers take over
+     * the metadata log from Kafka (takeover.h). */
     struct takeover_permission takeover;
 };
 
@@ -96,7 +99,8 @@ struct storage {
     /* The disk's state, which the DISK loop passes to the control loop: space_seen with `report`, and
      * space_opened with `open`. */
     struct disk_space space_seen, space_opened;
-    /* When the DISK loop last responded, or when the first write after an idle time was requested. */
+    /* When the disk thread (the DISK loop) last responded, or when the first write after an idle time was
+     * requested. A hanging disk is detected from this time. */
     int64_t responded_ns;
     /* How long the DISK loop had been silent when its silence was last logged. 0 if it wasn't logged. */
     int64_t silence_ns;
@@ -114,7 +118,8 @@ void storage_start(struct storage *s);
 /* Opens or reopens the files, and then calls opened() or failed(). No write may be in flight. */
 void storage_open(struct storage *s, struct storage_changes changes);
 
-/* Writes copies of the entries of `log`, from index `first` on, and calls `done` when the write has ended. */
+/* Writes copies of the entries of `log`, from the Raft index `first` on, to the metadata log on disk. Calls
+ * `done` when the write has ended. */
 void storage_write(struct storage *s, const struct entries *log, uint64_t first,
                    void (*done)(struct storage_write *w));
 /* Returns true if writes have been waiting for the disk for at least `least_ns`. The function logs such a
@@ -123,17 +128,21 @@ bool storage_hangs(struct storage *s, int64_t least_ns);
 
 /* Stores the epoch and the vote on disk before it returns. So this call blocks the control loop. */
 enum err storage_write_vote(struct storage *s, int32_t epoch, int32_t voted);
-/* Makes sure that a Kafka that starts on these files doesn't use the stored epoch again (quorum_state.h). The
- * first call in an epoch may block the control loop until the disk has written. */
+/* Writes Kafka's file quorum-state, so that a Kafka that is later started on this directory doesn't vote
+ * again in the epoch that this node has stored (quorum_state.h). Only the first call in an epoch writes, and
+ * that call blocks the control loop until the file is on disk. */
 enum err storage_close_epoch_to_kafka(struct storage *s);
-/* Writes a snapshot of the image, which must stay valid until written(). Only one snapshot is written at a time. */
+/* Begins to write a snapshot of the metadata `image`. `place` says where the snapshot ends in the log, and
+ * lists the voters. The image must stay valid until the callback s->written runs. Only one snapshot is
+ * written at a time. */
 void storage_write_snapshot(struct storage *s, const struct image *image, const struct core_snapshot *place);
 /* Writes a piece of a fetched snapshot. `p` must stay valid until `done` is called. */
 void storage_write_piece(struct storage *s, struct storage_piece *p, msg_fn done);
-/* Carries out quorum_read() on the DISK loop. The caller has already set r->committed, r->leader and
- * r->epoch. */
+/* Carries out the read `r` of the log or a snapshot on the quorum's disk thread, for quorum_read(). The
+ * caller has already set r->committed, r->leader and r->epoch. */
 void storage_read(struct storage *s, struct quorum_read *r);
 
 void storage_end_waits(struct storage *s);
-/* Closes the files, ends the DISK loop, and returns the call `stopped`. */
+/* Closes the files, ends the quorum's disk thread, and completes the asynchronous call `stopped`
+ * (base/call.h). */
 void storage_stop(struct storage *s, struct msg *stopped);

@@ -23,7 +23,9 @@ struct stored_batches_row {
     struct offset_range offsets;
     int32_t epoch;
     uint32_t crc;
-    uint32_t running_crc; /* the checksum of this row and all rows before it; set when the row is saved */
+    /* The checksum of this list element and all elements before it; set when the element is saved to the
+     * file. */
+    uint32_t running_crc;
 };
 
 struct stored_batches {
@@ -33,24 +35,28 @@ struct stored_batches {
     struct file *file; /* NULL until the file is first written */
 };
 
-/* Loads the list of batches from its file in `dir`, as far as the file is intact. `snapshot` is the offset
- * from which a start reads the log. If the list doesn't reach that offset, it stays empty. */
+/* Loads the list of the metadata log's batches from its file in `dir`, as far as the file is intact.
+ * `snapshot` is the end offset of the newest snapshot, from which a starting node reads the log. If the
+ * loaded list doesn't reach that offset, the list is left empty. */
 enum err stored_batches_load(struct stored_batches *s, const char *dir, const struct log *log,
                              int64_t snapshot);
-/* Writes the rows that aren't in the list's file yet. On a full disk, the rows are left for a later call. */
+/* Saves the list of the metadata log's batches, by writing the elements that aren't in the list's file yet.
+ * On a full disk, those elements are left for a later call. */
 enum err stored_batches_save(struct stored_batches *s, const char *dir, bool sync);
-/* Empties the list and removes its file. The caller syncs `dir`. */
+/* Empties the list of the metadata log's batches, and removes the list's file. The caller must sync `dir`. */
 enum err stored_batches_remove(struct stored_batches *s, const char *dir);
 void stored_batches_drop(struct stored_batches *s);
 
-/* Adds `batches` to the list, in place of all listed batches from their first offset on. If they would leave
- * a gap after the list's end, they replace the whole list. */
+/* Adds the offsets, epoch and CRC of each of `batches` to the list of stored batches. Listed batches at the
+ * same or later offsets are dropped first. If the new batches would leave a gap after the list's end, they
+ * replace the whole list. */
 void stored_batches_add(struct stored_batches *s, struct slice batches);
 void stored_batches_forget_old(struct stored_batches *s, int64_t snapshot);
 /* Forgets the batches before `log_start`, once they are more than half of the list. */
 void stored_batches_forget_deleted(struct stored_batches *s, int64_t log_start);
 bool stored_batches_has(const struct stored_batches *s, int64_t offset);
-/* Compares `batches`, which were read from the log at `offset`, with the list. Returns the length in bytes of
- * the whole batches at the start of `batches` that match the list. The caller must still check each batch's
- * CRC against its contents. */
+/* Checks that `batches`, which were read from the metadata log at `offset`, are the batches that this node
+ * has stored there, by comparing them with the list `s`. Returns the length in bytes of the whole batches at
+ * the start of `batches` that match the list. The caller must still check each batch's CRC against its
+ * contents. */
 size_t stored_batches_confirm(const struct stored_batches *s, int64_t offset, struct slice batches);

@@ -75,8 +75,8 @@ struct takeover {
     const struct quorum_env *env;
     const struct peers *peers;
     struct snapshots *snapshots;
-    /* Called when the takeover has ended, and has closed the files. If `err` is E_OK, the files now belong to
-     * weir. */
+    /* Called when the takeover of Kafka's metadata log has ended, and the takeover's code has closed the
+     * log's files. If `err` is E_OK, the files now belong to weir. */
     void (*ended)(struct takeover *t, enum err err, const char *what);
     struct takeover_election election;
 
@@ -96,10 +96,12 @@ struct takeover {
     int64_t explain_at_ms;
 };
 
-/* Begins the takeover in a running node, and opens the files, which nobody else may have open. The callback
- * t->ended may run inside takeover_start() and takeover_deliver(). */
+/* Begins to take over the metadata log that Kafka's controllers have left, in a running node. Opens the log's
+ * files, which nobody else may have open. The callback t->ended may run inside takeover_start() and
+ * takeover_deliver(). */
 void takeover_start(struct takeover *t);
-void takeover_stop(struct takeover *t); /* allowed at any time; t->ended isn't called */
+/* Stops the takeover, without calling t->ended. Allowed at any time. */
+void takeover_stop(struct takeover *t);
 /* Notes the result of an attempt to connect to a node, and may be called at any time. `result` is E_OK,
  * E_REFUSED if the port refuses, E_UNSUPPORTED_VERSION if Kafka answers there, or another error. */
 void takeover_note_connect(struct takeover *t, int32_t node, enum err result);
@@ -107,9 +109,10 @@ void takeover_note_connect(struct takeover *t, int32_t node, enum err result);
  * malformed. */
 bool takeover_deliver(struct takeover *t, int32_t node, struct slice bytes);
 
-/* Called on a voter that already runs weir's Raft, when `node` reports that it is still taking over Kafka's
- * log. Sends that node the next piece of this voter's snapshot, or first writes a newer snapshot (rule 5).
- * Returns true if this voter must instead take part in the takeover itself (rule 7). The caller then stores
- * `permission`, and reopens the files. */
+/* Helps the controller `node`, which reports in `status` that it is still taking over Kafka's metadata log.
+ * Call this on a voter that already runs weir's Raft. The function sends `node` the next piece of this
+ * voter's snapshot, or first writes a newer snapshot (rule 5). Returns true if this voter must instead take
+ * part in the takeover itself (rule 7). The function has then filled `permission`, and the caller must store
+ * that permission and reopen the files. */
 bool takeover_assist(struct takeover *t, int32_t node, const Quorum__TakeoverStatus *status,
                      struct takeover_permission *permission);

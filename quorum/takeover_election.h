@@ -37,7 +37,8 @@ struct takeover_peer {
 };
 
 struct takeover_election {
-    /* The caller keeps the fields from here to `was_voter`, and own.end, up to date. */
+    /* The caller must keep these fields up to date: node, directory_id, election_ms, permission, voters,
+     * was_voter and own.end. */
     int32_t node;
     struct uuid directory_id;
     int32_t election_ms;
@@ -66,24 +67,28 @@ bool log_end_reaches(struct snapshot_id end, struct snapshot_id other);
  * the other controllers' addresses is kept. */
 void election_start(struct takeover_election *e, int32_t epoch);
 void election_set_address(struct takeover_election *e, int32_t node, enum address_state state);
-/* Returns the node id of a voter that holds up the takeover because its address is in the given `state`,
- * which is ADDRESS_HAS_KAFKA or ADDRESS_SILENT. Returns -1 if there is no such voter. */
+/* Returns the node id of a voter because of which weir can't yet take over the metadata log from Kafka. With
+ * `state` ADDRESS_HAS_KAFKA, finds a voter at whose address Kafka still answers. With ADDRESS_SILENT, finds a
+ * voter whose address doesn't answer. Returns -1 if there is no such voter. */
 int32_t election_find_blocker(const struct takeover_election *e, enum address_state state);
 bool election_is_blocked(const struct takeover_election *e);
 bool election_is_present(const struct takeover_election *e, const struct voter *v, int64_t now_ms);
 void election_receive(struct takeover_election *e, int32_t node, struct uuid directory_id,
                       const struct takeover_status *status, int64_t now_ms);
 void election_postpone(struct takeover_election *e, int64_t now_ms);
-/* Called on a leader that can't finish the takeover. It stops leading, and leaves the next elections to the
- * other voters for a while. */
+/* Makes this node stop leading, and leave the next elections to the other voters for a while. Call it on a
+ * leader that can't finish taking over the metadata log from Kafka. */
 void election_resign(struct takeover_election *e, int64_t now_ms);
 
 enum election_result {
     ELECTION_WAITS,
-    ELECTION_STANDS,   /* this node stands for election, in a new epoch */
-    ELECTION_WON,      /* append the new epoch's first batch (the barrier) before the next call */
+    ELECTION_STANDS, /* this node stands for election, in a new epoch */
+    /* This node has won the election. The caller must append the new epoch's first batch before the next
+     * election_step(). */
+    ELECTION_WON,
     ELECTION_COMMITTED /* a majority has this node's whole log */
 };
-/* Advances the election. Call it regularly and after each event, and each time repeat the call until it
- * returns ELECTION_WAITS or ELECTION_COMMITTED. */
+/* Advances the election for the takeover of Kafka's metadata log, and returns what has happened. Call it
+ * regularly and after each event, and each time repeat the call until it returns ELECTION_WAITS or
+ * ELECTION_COMMITTED. */
 enum election_result election_step(struct takeover_election *e, int64_t now_ms, uint32_t random);

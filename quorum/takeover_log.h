@@ -33,14 +33,15 @@ struct snapshot_id takeover_log_epoch_end(const struct takeover_log *l, int32_t 
 enum err takeover_log_store_epoch(struct takeover_log *l, int32_t epoch);
 /* Appends the leader's batches, which must continue the log. */
 enum err takeover_log_append(struct takeover_log *l, struct slice batches);
-/* Appends the first batch of the stored epoch (the barrier), as a new leader does. Also aborts an open
- * metadata transaction, because no snapshot may end inside a transaction. */
+/* Appends the LeaderChange batch with which a new leader begins its epoch, for the epoch in l->epoch. Also
+ * aborts an open metadata transaction, because no snapshot may end inside a transaction. */
 enum err takeover_log_begin_epoch(struct takeover_log *l);
 enum err takeover_log_truncate(struct takeover_log *l, int64_t offset);
 /* Replaces the log with the snapshot `id`, which has been fetched from another node and checked. */
 enum err takeover_log_install(struct takeover_log *l, struct snapshot_id id);
-/* Replaces the log, all of which has committed, with a snapshot. This is the first snapshot that has weir's
- * Raft indexes. If the disk has no space for the snapshot, returns E_FULL without keeping that error in
+/* Writes a snapshot of the whole log, all of which must have committed, and replaces the log with that
+ * snapshot. Unlike Kafka's snapshots, this one has the Raft indexes (numbers of batches) that weir's Raft
+ * needs. If the disk has no space for the snapshot, returns E_FULL without keeping that error in
  * files.err. */
 enum err takeover_log_write_snapshot(struct takeover_log *l);
 /* Completes the takeover, so that the directory belongs to weir instead of Kafka. The directory must hold a

@@ -27,14 +27,16 @@ struct balancer_options {
 };
 
 struct balancer *balancer_new(const struct balancer_options *options);
-/* Passes in the newest metadata and settings. Call it with each image that has been published to the
- * loops. */
+/* Gives the balancer the newest metadata and settings. Call it with each metadata image that has been
+ * published to the node's event loops. */
 void balancer_set_image(struct balancer *b, struct image *image, const struct config *config);
-/* Returns the value for ctl_rules.hold_ms: how long the balancer leaves an operator's reassignment alone.
- * Call it only after balancer_set_image(). */
+/* Returns for how many milliseconds the balancer doesn't undo an operator's reassignment (balancer.hold.ms).
+ * Returns 0 if the cluster doesn't use the balancer. The caller stores the result in ctl_rules.hold_ms. Call
+ * it only after balancer_set_image(). */
 int64_t balancer_hold_ms(const struct balancer *b);
 void balancer_set_active(struct balancer *b, bool leads);
-/* Stops the balancer, and completes `call` (base/call.h) when the balancer no longer uses any other loop. */
+/* Stops the balancer. Completes the asynchronous `call` (base/call.h) when the balancer has no work left on
+ * any other event loop. */
 void balancer_stop(struct balancer *b, struct msg *call);
 /* Frees the balancer. Allowed only after the balancer's last request to the controller has ended. */
 void balancer_drop(struct balancer *b);

@@ -40,20 +40,23 @@ struct round_broker {
 
 struct round_input {
     const struct image *image;
-    /* The node's settings from its start. The dynamic settings aren't used, because they may be freed while
-     * another thread makes the plan. */
+    /* The settings with which this node started. The dynamic settings aren't used, because they may be freed
+     * while another thread makes the plan. */
     const struct config *config;
     VECTOR(struct round_broker) brokers; /* the brokers that the image has, in the order of their ids */
     enum balancer_mode mode;
     int moves_max;
     struct slice leader_rack;
-    /* From the last plan: earlier rounds have begun to even out the cluster, and haven't finished. */
+    /* Copied from the previous round's plan. True if earlier rounds of the balancer have begun to even out
+     * the cluster, and haven't finished. */
     bool is_under_way;
 };
 
 struct round_plan {
     struct balancing decision;
-    struct balancer_state state; /* state.moves includes the moves that `decision` is to begin */
+    /* The balancer's state for display. state.moves includes the reassignments that `decision` is yet to
+     * begin. */
+    struct balancer_state state;
     bool is_under_way;
 };
 
@@ -62,6 +65,7 @@ struct round_plan round_plan(struct arena *a, const struct round_input *in);
  * (metadata/holds.h), for example "topic orders, broker 4, for 23 h 5 min". Returns NULL if there are
  * none. */
 const char *round_describe_holds(struct arena *a, const struct image *image, int64_t now_ms, int64_t hold_ms);
-/* Describes a running move for display. The sizes `bytes` and `copied` are set to -1, which means unknown. */
+/* Describes a replica move that the balancer has begun and that still runs, for display. The result's sizes
+ * `bytes` and `copied` are -1, which means unknown. */
 struct balancer_move round_describe_move(struct arena *a, const struct image *image,
                                          const struct own_move *m);

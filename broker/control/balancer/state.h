@@ -31,9 +31,11 @@ struct balancer_state {
     /* True if this node is the active controller, and has finished a round of the balancer. Otherwise the
      * fields below are empty. */
     bool has_plan;
-    /* In the mode BALANCER_PROPOSE: the first steps that the balancer would take. */
+    /* In the mode BALANCER_PROPOSE, in which the balancer only suggests changes: the first replica moves and
+     * leader changes that the balancer would make. */
     VECTOR(struct balancer_move) proposals;
-    /* The steps that the plan still needs, including the moves in progress. */
+    /* How many steps (replica moves and leader changes) the balancer's plan still needs, including the moves
+     * in progress. */
     int steps_left;
     int64_t bytes_left;
     /* `pause` says what the balancer is waiting for. `obstacle` names a problem that only the operator can

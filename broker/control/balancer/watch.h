@@ -30,8 +30,8 @@ struct broker_watch {
 };
 
 void watch_clear(struct broker_watch *w, struct heap *heap);
-/* Updates the brokers from the newest metadata. Returns true if a broker has been added or removed, or has
- * changed its state. */
+/* Updates the list of watched brokers from the newest metadata. Returns true if a broker has been added or
+ * removed, or has changed its state. */
 bool watch_set_image(struct broker_watch *w, struct heap *heap, const struct image *image, int64_t now_ms);
 
 enum broker_phase {
@@ -41,14 +41,16 @@ enum broker_phase {
     PHASE_DOWN,
     PHASE_GONE
 };
-/* Returns the broker's phase. A change of its state counts as recent for `settle_ms`. A broker that has been
- * fenced for `replace_after_ms` counts as gone. If `replace_after_ms` is -1, no broker is ever gone. */
+/* Classifies a broker by how long it has been up or down. For `settle_ms` after a change of its state, the
+ * broker is PHASE_UNSETTLED or PHASE_JUST_DOWN. A broker that has been fenced for `replace_after_ms` is
+ * PHASE_GONE, which means that the balancer replaces its replicas. If `replace_after_ms` is -1, no broker is
+ * ever PHASE_GONE. */
 enum broker_phase watch_phase(const struct watched_broker *b, int64_t settle_ms, int64_t replace_after_ms,
                               int64_t now_ms);
 
 enum round_urgency {
     ROUND_IDLE,
-    ROUND_POLL, /* a move is running, or the balancer waits for something */
+    ROUND_POLL, /* a replica is being moved, or the balancer waits for something */
     ROUND_SOON  /* the last round's plan is outdated */
 };
 /* Returns how many milliseconds the balancer waits between the end of one round and the start of the next. */

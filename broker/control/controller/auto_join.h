@@ -21,10 +21,11 @@ struct quorum_view;
 
 struct auto_join *auto_join_new(struct node *node, struct loop *control, struct controller_channel *channel,
                                 const struct uuid *directory_id);
-/* Returns true if this controller should be a voter. Returns false if it was removed from the voters, and is
- * to stay out. */
+/* Returns true if this controller should be a voter of the quorum. Returns false if this controller was
+ * removed from the voters, and must not ask to join again. */
 bool auto_join_wants_vote(const struct auto_join *j, const struct quorum_view *v);
 bool is_voter_in_settings(const struct node *node);
-/* Sends no more requests. A request that is in progress ends with controller_channel_stop(). */
+/* Stops asking the active controller to make this node a voter. A request that is already in progress
+ * continues until the caller calls controller_channel_stop(). */
 void auto_join_stop(struct auto_join *j);
 void auto_join_drop(struct auto_join *j); /* NULL is allowed */

@@ -32,12 +32,14 @@
 #include "quorum/formatted.h"
 #include "quorum/quorum.h"
 
-/* Handles a client's request that changes the metadata. The active controller runs `decide` on the request,
- * which fills r->out. Once the resulting records have committed, the response is sent on the request's loop.
- * If no controller could decide the request, `failed` fills r->out instead. */
+/* Handles a client's request that changes the metadata. The active controller runs the function `decide`,
+ * which turns the request into metadata records and fills the response r->out. Once those records have
+ * committed, the response is sent on the request's event loop. If no controller could handle the request, the
+ * function `failed` fills r->out instead. */
 void control_decide(struct request *r, ctl_decide_fn decide, void (*failed)(struct request *r, enum err err));
-/* Like control_decide(), but `decide` gets `in` as its input, instead of the decoded request. This is for
- * decisions that need more than the request. Allocate `in` from the arena of `r`. */
+/* Has the active controller run the function `decide` for a client's request, and sends the response, like
+ * control_decide(). But `decide` gets `in` as its input, instead of the decoded request. This is for a
+ * `decide` that needs more data than the request has. Allocate `in` from the arena of `r`. */
 void control_decide_with_input(struct request *r, ctl_decide_fn decide, const void *in,
                                void (*failed)(struct request *r, enum err err));
 
@@ -67,15 +69,17 @@ struct control_call {
     struct timer timer;
     int64_t deadline;
     struct quorum_confirm confirm;
-    /* An extra step that runs on the active controller's control loop, between the decision and the response.
-     * May be NULL. The step must end by calling control_call_end(). If it passes E_NOT_CONTROLLER there, the
-     * call is forwarded to another node. */
+    /* An optional callback that runs on the active controller's control loop, after the controller has
+     * decided the request and before the response is sent. May be NULL. The callback's work must end with
+     * control_call_end(). If it passes E_NOT_CONTROLLER to that function, the request is forwarded to another
+     * node. */
     void (*here)(struct control_call *c);
-    /* Returns true if the step `here` is needed for this call. If `wants` is NULL, that step always runs. */
+    /* Returns true if the optional callback in the field `here` must run for this call. If `wants` is NULL,
+     * that callback always runs. */
     bool (*wants)(const struct control_call *c);
     bool held; /* the call waits for free space on the metadata disk */
-    /* The first offset of the metadata log at which the metadata shows what the response reports, as in
-     * struct request. */
+    /* The offset that this node's copy of the metadata must reach before it shows the change that the
+     * response reports. struct request has the same field. */
     int64_t visible_from;
     /* For a change that metadata images don't record: returns true once that change is visible on this node.
      * NULL for all other changes. */
@@ -89,7 +93,9 @@ struct control_call {
 };
 void control_start_call(struct control_call *c);
 void control_call_end(struct control_call *c, enum err err);
-/* Builds a call for a client's request. The result is written to r->out, and `done` runs on r's loop. */
+/* Builds a control_call with which the active controller runs `decide` on the input `in`, on behalf of the
+ * client's request `r`. Start the call with control_start_call(). The result is written to r->out, and `done`
+ * runs on the request's event loop. */
 struct control_call control_call_for_request(struct request *r, ctl_decide_fn decide, const void *in,
                                              void (*done)(struct control_call *c), void *arg);
 
@@ -108,19 +114,20 @@ struct control_settings {
     const struct config *config; /* the settings at the start */
 };
 struct control_ops {
-    /* Called before `loaded`, for each topic that the committed metadata log has deleted (see struct
-     * quorum_ops). */
+    /* Called while the node starts, once for each topic that the committed metadata log has deleted. All
+     * these calls come before the callback `loaded`. See topic_deleted in struct quorum_ops. */
     void (*topic_deleted)(void *arg, const struct image_topic *topic);
     /* Called when the metadata has been loaded from the log. No image has been published to the other loops
      * yet. */
     void (*loaded)(void *arg, const struct image *image);
     /* Called when the active controller has changed. `self` is true if it is this node. */
     void (*leader)(void *arg, bool self);
-    /* Called with true when too many voters are dead to elect a leader, and with false when an election is
-     * possible again. A node without the controller role learns this from its own connections to the voters
-     * (liveness/liveness_client.h). */
+    /* Called with true when so many voters are dead that no leader can be elected, and with false when an
+     * election is possible again. A node without the controller role learns this from its own connections to
+     * the voters (liveness/liveness_client.h). */
     void (*quorum_lost)(void *arg, bool is);
-    /* Called when this image has been sent to every loop. The image is valid only during the call. */
+    /* Called when this metadata image has been sent to every event loop of the node. The image is valid only
+     * during the call. */
     void (*published)(void *arg, const struct image *image);
     /* Called after an error of the metadata log. `what` names the file. */
     void (*failed)(void *arg, enum err err, const char *what);
@@ -131,14 +138,16 @@ struct control_ops {
 /* Starts the control plane. Call it on the control loop; the callbacks in `ops` run there too. */
 struct control *control_start(struct node *node, const struct control_settings *settings,
                               const struct control_ops *ops);
-/* Registers a loop that is to receive each new metadata image in `slot`. `adopted` is called when the loop
- * has switched to a new image. If `serves_requests` is true, the response to a change waits until this loop
- * has the change. A loop that registers late gets the newest image at once. */
+/* Registers an event loop that is to receive each new metadata image in `slot`. `adopted` is called when that
+ * loop has switched to a new image. If `serves_requests` is true, the response to a change of the metadata
+ * waits until that loop has an image with the change. A loop that registers late gets the newest image at
+ * once. */
 void control_add_image_slot(struct control *c, struct image_slot *slot, struct loop *loop,
                             bool serves_requests,
                             void (*adopted)(struct image_slot *, const struct published *,
                                             const struct published *));
-/* Sends the first metadata image to all loops. Call it after the callback `loaded`. */
+/* Sends the first metadata image to all event loops that have registered for images. Later images follow by
+ * themselves. Call it after the callback control_ops.loaded has run. */
 void control_start_publishing(struct control *c);
 /* Stops sending metadata images to the other loops. Call it before the first of those loops stops. */
 void control_stop_publishing(struct control *c);
@@ -152,13 +161,13 @@ struct quorum_view control_quorum_view(const struct control *c);
  * loop. */
 enum { QUORUM_MISSING_MS = 5000 };
 bool control_lacks_quorum(const struct control *c, struct loop *loop);
-/* Returns true if the cluster counts on this node as a voter, but the node doesn't vote, for example because
- * it has a new disk. Returns false for a spare controller, and for a controller that an operator has removed
- * from the voters. */
+/* Returns true if the cluster counts on this node as a voter, but the node can't vote, for example because
+ * its metadata disk was replaced. Returns false for a spare controller that isn't meant to vote, and for a
+ * controller that an operator has removed from the voters. */
 bool control_lacks_vote(const struct control *c);
-/* The result of control_query_quorum(), with which a request handler on another loop gets
- * control_quorum_view(). That function's `done` runs on the request's loop, and its argument is the field
- * `call` of this struct. */
+/* control_query_quorum() lets a request handler on another event loop read the quorum's state (leader,
+ * voters, offsets) from the control loop. This struct holds the result in `view`. The callback `done` runs on
+ * the request's loop, and its argument points to the field `call` of this struct. */
 struct control_query {
     struct msg call;
     struct request *request;
@@ -172,7 +181,8 @@ int16_t control_kraft_version(const struct control *c);
 void control_change_voters(struct control *c, struct quorum_change *change);
 /* Reads the metadata log or a snapshot, with quorum_read(). Any loop may call it. */
 void control_read_log(struct control *c, struct quorum_read *r);
-/* These return parts of the control plane, so that other loops can send messages to those parts. */
+/* control_tasks(), control_balancer() and control_observers() each return one module of the control plane, so
+ * that other event loops can send messages to that module. */
 struct controller_tasks *control_tasks(const struct control *c);
 struct balancer *control_balancer(const struct control *c);
 struct observers *control_observers(const struct control *c);
@@ -182,15 +192,17 @@ struct raft_transport *control_transport(const struct control *c);
 struct loop *control_loop(const struct control *c);
 /* Tells the control plane that the broker in this process has registered with this broker epoch. */
 void control_set_broker_epoch(struct control *c, int64_t epoch);
-/* The control plane stops in three steps. Each step completes `call` (base/call.h) when it has finished.
+/* The control plane stops in three steps: control_end_calls(), control_disconnect() and control_stop(). Each
+ * step completes the asynchronous `call` (base/call.h) when it has finished.
  *
- * Step 1 ends all requests that wait for disk space or for another node. Afterwards, those requests need no
- * other loop any more. */
+ * control_end_calls() ends all requests to the controller that wait for disk space or for another node.
+ * Afterwards, those requests use no other event loop any more. */
 void control_end_calls(struct control *c, struct msg *call);
-/* Step 2 of the stop closes the connections to the other voters. Nothing commits from then on. No request
- * from another voter may be in progress, and the loop net[0] must still run. */
+/* Closes the connections to the other voters, so that no more metadata commits. This is the second of the
+ * three steps that stop the control plane. No request from another voter may be in progress, and the event
+ * loop net[0], which has these connections, must still run. */
 void control_disconnect(struct control *c, struct msg *call);
-/* Step 3 of the stop closes the metadata log. If this node is the only voter, it first commits what was
- * submitted. Every loop that receives images must have stopped before. Afterwards, the caller frees `c` with
- * heap_free(). */
+/* Closes the metadata log. If this node is the only voter, the submitted records are committed first. This is
+ * the last of the three steps that stop the control plane. Every event loop that receives metadata images
+ * must have stopped before. Afterwards, the caller frees `c` with heap_free(). */
 void control_stop(struct control *c, struct msg *call);

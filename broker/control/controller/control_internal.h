@@ -49,13 +49,14 @@ struct control {
     struct msg disconnect;
     /* The call to complete when fetch_client and `transport` have stopped. */
     struct msg *disconnected;
-    /* The nodes whose processes have ended. `transport` reports them, or `liveness` does if this node has no
-     * transport. */
+    /* The ids of the other controllers whose processes are known to have ended. The module in the field
+     * `transport` reports them, or the module in `liveness` if this node is only a broker. */
     int32_t dead[RAFT_PEERS_MAX];
     int n_dead;
     bool quorum_lost;  /* too many voters are dead to elect a leader, as last reported */
     bool knows_leader; /* the quorum's last report has named a leader */
-    /* On a voter: when this node lost its leader. On an observer: when a voter last named a leader. */
+    /* On a voter: when this node last ceased to know a leader of the quorum. On an observer (a node that
+     * doesn't vote): when a voter's response last named a leader. */
     int64_t leader_seen_ns;
     /* A copy of leader_seen_ns that other loops can read. It is INT64_MAX while this node is a voter that has
      * a leader. */
@@ -72,10 +73,11 @@ struct control {
     bool bootstrapping;
     struct msg turn;
     bool turn_posted;
-    /* A commit is being handled, so responses wait in `decided` until the image with their records is
-     * published. */
+    /* True while a commit of the metadata log is being handled. Meanwhile, responses wait in the list
+     * `decided` until the metadata image with their records has been published to the other event loops. */
     bool committing;
-    struct list decided; /* calls that wait while `committing`; linked by control_call.ctl.link */
+    /* The calls whose responses wait while `committing` is true; linked by control_call.ctl.link. */
+    struct list decided;
     /* The calls whose response waits until their change is visible on this broker. They are linked by
      * control_call.ctl.link. */
     struct list waiting_for_image;
@@ -90,11 +92,13 @@ struct control {
 };
 
 /* ---- control.c ---- */
-/* Has the control loop decide the waiting requests in one of its next turns. */
+/* Schedules the handling of the requests that wait for the controller, for a later iteration of the control
+ * loop. */
 void control_schedule_turn(struct control *c);
 void control_submit(struct control *c, struct ctl_request *r);
-/* Call control_on_image_changed() when there is a new committed image. control_publish_image() sends that
- * image to all loops. */
+/* control_on_image_changed() passes the newest committed metadata image to the modules of the control loop
+ * that depend on it: the controller's tasks and the quorum. control_publish_image() does the same, and also
+ * sends the image to the other event loops, once control_start_publishing() has been called. */
 void control_on_image_changed(struct control *c);
 void control_publish_image(struct control *c);
 /* Writes the first records of a new cluster, if the metadata log has none. Call it when this node has become
@@ -102,18 +106,20 @@ void control_publish_image(struct control *c);
 void control_bootstrap(struct control *c);
 
 /* ---- control_calls.c ---- */
-/* Ends the calls that wait for disk space with the error `err`. If `err` is E_OK, submits those calls for a
- * decision instead, in their order. */
+/* Releases the requests that wait for free space on the metadata disk. If `err` is E_OK, the requests are
+ * submitted to this node's controller, in their order. Otherwise each request is forwarded to the active
+ * controller, or ends with the error `err` if it can't be forwarded. */
 void control_release_held(struct control *c, enum err err);
 /* Sends the responses that waited until the image with their changes was published. */
 void control_send_responses(struct control *c);
 
 /* ---- control_visible.c ---- */
-/* Queues the call's response if its change isn't yet visible on all loops of this broker. Returns true if the
- * response was queued. */
+/* Delays the call's response if some event loop of this broker doesn't yet have a metadata image with the
+ * call's change. Returns true if the response was queued, and false if the caller may send it now. */
 bool wait_for_image(struct control_call *call);
 void send_visible_responses(struct control *c); /* sends the queued responses whose change is visible now */
-/* Sends all queued responses, even if their change isn't visible. */
+/* Sends all responses that wait_for_image() has queued, even if this broker's metadata doesn't show their
+ * changes yet. */
 void send_waiting_responses(struct control *c);
 
 /* ---- control_quorum.c ---- */

@@ -23,20 +23,25 @@ struct controller_tasks_ops {
 
 struct controller_tasks *controller_tasks_new(struct node *node, struct loop *control,
                                               const struct controller_tasks_ops *ops);
-/* Call this once the loop `net`, which has the connections between nodes, runs. From then on, the controller
- * can test whether a broker's port accepts connections. */
+/* Lets the controller test whether a broker's port accepts connections, which is how it finds dead brokers.
+ * The tests run on the event loop `net`, which has the connections between nodes. Call this once that loop
+ * runs. */
 void controller_tasks_open(struct controller_tasks *o, struct net_loop *net);
 void controller_tasks_set_image(struct controller_tasks *o, const struct image *image);
 void controller_tasks_set_active(struct controller_tasks *o, bool leads);
 const struct broker_health *controller_tasks_health(const struct controller_tasks *o);
 const struct reported_logs *controller_tasks_logs(const struct controller_tasks *o);
-/* Tells the tasks that the broker in this process has registered with this broker epoch. */
+/* Stores the broker epoch with which the broker in this same process has registered, so that the controller
+ * doesn't check whether that broker is alive. */
 void controller_tasks_set_own_epoch(struct controller_tasks *o, int64_t epoch);
-/* Call this before a request is decided. It adds to the decision's input what the metadata doesn't have: what
- * this controller knows about the requesting broker, or the index of the delegation tokens. */
+/* Completes call->in with data that the metadata doesn't have, just before the controller decides the
+ * request. A broker's registration or heartbeat gets what this controller knows of that broker's connections
+ * and session. A request about a delegation token gets the index of the tokens. The function also stores the
+ * reports of health and of logs that a heartbeat carries. */
 void controller_tasks_before_decision(struct controller_tasks *o, const struct control_call *call);
-/* Call this after a request was decided. It notes whether a heartbeat has begun a controlled shutdown, and
- * whether settings have changed. */
+/* Reacts to a request that the controller has just decided. After a broker's heartbeat, it notes whether a
+ * controlled shutdown has begun. After a change of settings, it checks again whether unhealthy replicas can
+ * leave their ISRs. */
 void controller_tasks_after_decision(struct controller_tasks *o, const struct control_call *call);
 /* Starts no new task from now on. Posts the message `ended` once the tasks no longer use any other loop. */
 void controller_tasks_stop(struct controller_tasks *o, struct msg *ended);
@@ -45,7 +50,8 @@ void controller_tasks_drop(struct controller_tasks *o);
 /* Handles a fast heartbeat, which only says that a broker's process still runs (liveness/liveness_client.h).
  * Notes the heartbeat and responds to it, without changing any metadata. Call it on the request's loop. */
 void handle_fast_heartbeat(struct request *r);
-/* Call this, on the connection's loop, when a broker's heartbeat has arrived on the connection of `r`. Until
- * the connection closes, it counts as a sign that this broker is alive. `dedicated` is true if the connection
- * exists only for that purpose, so that the controller may close it to see whether the broker reconnects. */
+/* Marks the connection of `r` as belonging to this broker. Until the connection closes, the controller takes
+ * it as a sign that the broker is alive. Call this on the connection's event loop, when the broker's
+ * heartbeat `r` has arrived. `dedicated` is true if the connection exists only to show that the broker is
+ * alive. The controller may close such a connection to see whether the broker reconnects. */
 void track_broker_connection(struct request *r, int32_t broker, int64_t epoch, bool dedicated);

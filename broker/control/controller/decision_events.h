@@ -21,17 +21,21 @@ enum { DECISION_LINES_MAX = 1000 };
 
 struct decision_events {
     struct node *node;
-    /* The lines about the decision that is being made. NULL while that decision has nothing to report. */
+    /* The event lines that describe the request which the controller is deciding right now. NULL while that
+     * request has changed nothing worth reporting. */
     struct told_decision *current;
     struct list uncommitted;
 };
 
 void decision_events_init(struct decision_events *d, struct node *node);
-/* These two are for the callbacks `record` and `decided` of struct ctl_ops. The controller calls the first
- * for each record that a decision writes, and the second when the decision is complete. */
+/* decision_events_on_record() adds one metadata record to the event lines that describe the request `r`.
+ * decision_events_on_decided() finishes those lines when the controller has written all records of the
+ * request; the lines then wait for the commit. Call the two functions from the callbacks `record` and
+ * `decided` of struct ctl_ops. */
 void decision_events_on_record(struct decision_events *d, const struct ctl_request *r,
                                const struct image *before, const struct meta_record *record);
 void decision_events_on_decided(struct decision_events *d, const struct ctl_request *r);
 void decision_events_on_committed(struct decision_events *d, int64_t offset);
-/* Reports the uncommitted decisions as having an unknown outcome, and frees all memory. */
+/* Reports each change of the metadata that hasn't committed yet as an event with an unknown outcome, and
+ * frees all memory. Call it when this node stops being the active controller. */
 void decision_events_on_leadership_lost(struct decision_events *d);

@@ -8,10 +8,11 @@
 /* Returns true if this call may be forwarded to another node. A request that arrived on the controller
  * listener may not, because such a client looks for the active controller itself. */
 bool forward_allowed(const struct control_call *call);
-/* Returns true if the active controller supports the call's API in the call's version, as far as this loop
- * knows. The check is needed because the client may have asked for the API versions before the controller
- * changed, or not at all. */
+/* Returns true if the active controller supports the call's API in the call's version, as far as this event
+ * loop knows. The check is needed because the client may have sent its ApiVersions request before another
+ * controller became active, or may have sent none. */
 bool forward_version_known(const struct control_call *call);
-/* Prepares call->forwarded for sending to the active controller. The caller still sets its `done` and its
- * timeout. The response will go to call->out. */
+/* Fills call->forwarded with the request that is to be sent to the active controller. The caller must still
+ * set the callback `done` and the timeout in call->forwarded. The controller's response will be written to
+ * call->out. */
 void forward_call(struct control_call *call);

@@ -25,6 +25,7 @@ void give_way_set_image(struct give_way *g, const struct image *image);
 /* Tells the module whether this node is the active controller. All health reports are forgotten. */
 void give_way_set_active(struct give_way *g, bool active);
 void give_way_on_heartbeat(struct give_way *g, const struct BrokerHeartbeatRequest *beat);
-/* Call this when settings have changed. If min.insync.replicas is lower now, more unhealthy replicas may
- * leave their ISRs. */
+/* Schedules a new check whether unhealthy replicas can leave their ISRs, if any broker reports a health
+ * problem. Call this when settings have changed, because a lower min.insync.replicas lets more replicas
+ * leave. */
 void give_way_on_settings_changed(struct give_way *g);

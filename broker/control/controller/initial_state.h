@@ -11,7 +11,8 @@ struct initial_state {
     struct formatted voters; /* the first voters, if no setting names them */
 };
 
-/* Reads the initial state from `dir`, which is metadata.log.dir. The users are allocated from the arena.
- * After an error, `why` has a message for the operator. */
+/* Reads the feature levels, SCRAM users and voters that `weir format` has written for a new cluster. `dir` is
+ * metadata.log.dir. The users are allocated from the arena. After an error, `why` has a message for the
+ * operator. */
 enum err initial_state_read(struct io *io, const char *dir, struct arena *a, struct initial_state *out,
                             char *why, size_t why_size);

@@ -13,11 +13,12 @@ struct log_elections;
 
 struct log_elections *log_elections_new(struct node *node, struct loop *control,
                                         const struct controller_tasks_ops *ops);
-/* Allowed only while this node isn't the active controller. */
+/* Frees the module. Allowed only while this node isn't the active controller. */
 void log_elections_drop(struct log_elections *e);
 const struct reported_logs *log_elections_logs(const struct log_elections *e);
 
 void log_elections_set_image(struct log_elections *e, const struct image *image);
-/* Tells the module whether this node is the active controller. All reports of logs are forgotten. */
+/* Tells the module whether this node is the active controller. The module forgets all that brokers have
+ * reported about their logs of leaderless partitions. */
 void log_elections_set_active(struct log_elections *e, bool active);
 void log_elections_on_heartbeat(struct log_elections *e, const struct BrokerHeartbeatRequest *beat);

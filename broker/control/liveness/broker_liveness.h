@@ -54,7 +54,7 @@ struct broker_liveness;
 
 struct broker_liveness_ops {
     void (*probe)(void *arg, const struct image_broker *b);
-    /* Asks the caller to fence the broker. The caller reports the end of that with
+    /* Asks the caller to fence the broker. When the attempt to fence has ended, the caller must call
      * broker_liveness_fence_done(). */
     void (*fence)(void *arg, int32_t id, int64_t epoch, const char *why);
     /* Asks the caller to close those connections of the broker that exist only to show that it is alive. The
@@ -71,10 +71,12 @@ void broker_liveness_drop(struct broker_liveness *w);
 /* Sets the newest committed metadata. The image must stay valid until the next image is set. */
 void broker_liveness_set_image(struct broker_liveness *w, const struct image *image);
 void broker_liveness_set_active(struct broker_liveness *w, bool leads, int64_t now_ms);
-/* Sets the broker epoch of the broker that runs in this process. That broker is never checked. */
+/* Sets the broker epoch of the broker that runs in this same process. The module never checks whether that
+ * broker is alive. */
 void broker_liveness_set_own_epoch(struct broker_liveness *w, int64_t epoch);
-/* Call the first function when a broker has sent its first heartbeat on a connection, and the second when
- * such a connection has closed. */
+/* These two functions count a broker's open connections to this controller, which are a sign that the broker
+ * is alive. Call broker_liveness_connected() when the broker has sent its first heartbeat on a connection,
+ * and broker_liveness_disconnected() when such a connection has closed. */
 void broker_liveness_connected(struct broker_liveness *w, int32_t id, int64_t epoch);
 void broker_liveness_disconnected(struct broker_liveness *w, int32_t id, int64_t epoch, int64_t now_ms);
 void broker_liveness_fast_heartbeat(struct broker_liveness *w, const struct BrokerHeartbeatRequest *in,
@@ -82,13 +84,18 @@ void broker_liveness_fast_heartbeat(struct broker_liveness *w, const struct Brok
 void broker_liveness_probed(struct broker_liveness *w, int32_t id, int64_t epoch, bool refused,
                             int64_t now_ms);
 void broker_liveness_fence_done(struct broker_liveness *w, int32_t id);
-/* Checks all brokers, and probes or fences those that need it. Returns the time at which to call it again if
+/* Checks whether each broker is still alive. Calls ops.probe to test the port of a broker whose connections
+ * have closed, and ops.fence for a dead broker. Returns the time at which to call this function again if
  * nothing else happens, or INT64_MAX if no further check is needed. */
 int64_t broker_liveness_check(struct broker_liveness *w, int64_t now_ms);
 
-/* These three surround the controller's handling of a broker's registration or heartbeat. The two …_before_…
- * functions add what is known about the broker to the input of the controller's decision.
- * broker_liveness_after_heartbeat() notes from the response whether a controlled shutdown has begun. */
+/* Call these three functions just before or after the controller decides a broker's request:
+ * - broker_liveness_before_registration() stores in `r` whether the broker's previous process still has a
+ *   session and a connection.
+ * - broker_liveness_before_heartbeat() notes that the broker is alive, and stores in `b` how far the broker's
+ *   controlled shutdown has got.
+ * - broker_liveness_after_heartbeat() notes from the response `out` whether a controlled shutdown has begun.
+ *   `after` is the offset at which the decision's metadata records end. */
 void broker_liveness_before_registration(struct broker_liveness *w, struct broker_registration *r,
                                          int64_t now_ms);
 void broker_liveness_before_heartbeat(struct broker_liveness *w, struct broker_heartbeat *b, int64_t now_ms);

@@ -47,7 +47,8 @@ int64_t kafka_heartbeat_interval_ms(const struct config *c);
 
 struct liveness_client *liveness_client_new(struct node *node, struct loop *control,
                                             const struct liveness_client_ops *ops);
-/* Lets the client connect to the voters, on the loop `net`. It opens no connection before this call. */
+/* Lets this broker begin to connect to the voters, on the event loop `net`. No connection is opened before
+ * this call. */
 void liveness_client_open(struct liveness_client *p, struct net_loop *net);
 void liveness_client_set_voters(struct liveness_client *p, const int32_t *nodes, int n);
 /* Tells the client that this broker has registered with this broker epoch. */

@@ -14,12 +14,13 @@
 enum {
     LIVENESS_PROBE_MS = 50,
     LIVENESS_RECONNECT_MS = 250, /* the time that a live broker gets to reconnect */
-    /* The session of a broker that sends fast heartbeats ends after this many of their intervals without a
-     * heartbeat. */
+    /* A broker that sends fast heartbeats (frequent ones that only say that its process runs) loses its
+     * session after missing this many of them in a row. */
     LIVENESS_MISSED_MAX = 5,
-    /* Fast heartbeats don't come from the broker's control loop, so they continue even if that loop hangs.
-     * Therefore they keep a broker alive only for this long after its last full heartbeat, or for the length
-     * of its session if that is longer. */
+    /* For how long after a broker's last full heartbeat its fast heartbeats alone keep the broker alive. If
+     * the broker's session timeout is longer, that timeout applies instead. A full heartbeat carries the
+     * broker's state, and a fast heartbeat only says that the process runs. The limit exists because fast
+     * heartbeats continue even if the broker's control loop hangs. */
     LIVENESS_FAST_ONLY_MS = 9000
 };
 
@@ -29,20 +30,24 @@ struct liveness_evidence {
      * controller gets no connection from the broker within LIVENESS_PROBE_MS, this is the end of that
      * period. */
     int64_t closed_ms;
-    int64_t refused_ms;  /* when the broker's port refused a connection; -1 if it hasn't */
-    int64_t full_ms;     /* when the broker's last full heartbeat arrived, which carries its state */
-    int32_t interval_ms; /* the interval of the broker's fast heartbeats; 0 if it sends none */
+    int64_t refused_ms; /* when the broker's port refused a connection; -1 if it hasn't */
+    int64_t full_ms;    /* when the broker's last full heartbeat arrived, which carries its state */
+    /* The interval of the broker's fast heartbeats, which only say that its process runs. 0 if the broker
+     * sends no such heartbeats. */
+    int32_t interval_ms;
 };
 
 struct liveness_rules {
     int64_t grace_ms;   /* broker.fence.grace.ms */
     int64_t session_ms; /* broker.session.timeout.ms */
-    /* The shortest session timeout that a broker with fast heartbeats can get. It is at most session_ms. */
+    /* The shortest session timeout for a broker that sends fast heartbeats (frequent ones that only say that
+     * its process runs). It is at most session_ms. */
     int64_t session_min_ms;
 };
 
-/* Returns the session timeout of this broker. That is rules->session_ms, unless the broker sends fast
- * heartbeats. Then it is LIVENESS_MISSED_MAX of their intervals, but between rules->session_min_ms and
+/* Returns the session timeout of the broker that `l` describes. That is rules->session_ms, unless the broker
+ * sends fast heartbeats (frequent ones that only say that its process runs). Then the timeout is
+ * LIVENESS_MISSED_MAX times the interval of those heartbeats, but at least rules->session_min_ms and at most
  * rules->session_ms. */
 int64_t liveness_session_ms(const struct liveness_evidence *l, const struct liveness_rules *rules);
 

@@ -41,9 +41,9 @@
 enum {
     SESSION_RETRY_MS = 50, /* the delay before the first retry; it doubles up to SESSION_RETRY_MAX_MS */
     SESSION_RETRY_MAX_MS = 2000,
-    /* While any broker shuts down, all brokers send heartbeats this often, to keep that shutdown short. The
-     * shutdown must be short because a producer retries 100 ms after a leader change, and librdkafka looks
-     * for the new leader only once the old broker is gone. */
+    /* While any broker is in a controlled shutdown, all brokers send heartbeats this often, to keep that
+     * shutdown short. The shutdown must be short because a producer retries 100 ms after a leader change, and
+     * librdkafka looks for the new leader only once the old broker is gone. */
     SESSION_LEAVE_POLL_MS = 20,
     /* A broker that shuts down stops waiting for the controller after this long without a response, because
      * the whole cluster may be stopping. */
@@ -76,11 +76,11 @@ struct broker_session {
     bool in_flight;          /* a request is in progress */
     /* Send another request right after the response to the current request. */
     bool again;
-    bool ready;       /* the `ready` effect has been reported */
+    bool ready;       /* broker_session_effects.ready has been reported, which happens only once */
     bool unfenced;    /* the metadata shows this broker as unfenced */
     bool quorum_lost; /* too many voters are dead to elect a leader */
-    /* Another broker is shutting down, and waits until this broker's heartbeats report a new enough metadata
-     * offset. */
+    /* Another broker is in a controlled shutdown. That broker may stop only once this broker's heartbeats
+     * show that this broker has the metadata with the new leaders. */
     bool other_leaving;
     int tries;                /* how many requests in a row have failed */
     int64_t offset;           /* the offset of this node's metadata image */
@@ -96,13 +96,22 @@ struct broker_session {
 
 enum broker_session_event_type {
     SESSION_START,
-    SESSION_REGISTERED,         /* the response to the registration; set err, program and epoch */
-    SESSION_HEARTBEAT_RESPONSE, /* set err, program, fenced and should_shut_down */
-    SESSION_IMAGE,              /* there is new metadata; set offset, unfenced and other_leaving */
-    SESSION_LEADER,             /* there is a new active controller; set `local` if it is this node */
-    SESSION_LEAVE,              /* the broker is to shut down; set `alone` */
-    SESSION_QUORUM_LOST,        /* electing a controller has become (im)possible; set quorum_lost */
-    SESSION_HEALTH,             /* the broker's health problems have changed; set `unhealthy` */
+    /* The response to the registration has arrived; the caller sets the event's err, program and epoch. */
+    SESSION_REGISTERED,
+    /* The response to a heartbeat has arrived; the caller sets the event's err, program, fenced and
+     * should_shut_down. */
+    SESSION_HEARTBEAT_RESPONSE,
+    /* There is new metadata; the caller sets the event's offset, unfenced and other_leaving. */
+    SESSION_IMAGE,
+    /* There is a new active controller; the caller sets the event's `local` if that is this node. */
+    SESSION_LEADER,
+    /* The broker is to begin a controlled shutdown; the caller sets the event's `alone`. */
+    SESSION_LEAVE,
+    /* Too many voters are dead to elect a controller, or no longer are; the event's quorum_lost says
+     * which. */
+    SESSION_QUORUM_LOST,
+    /* The broker's health problems have changed; the caller sets the event's `unhealthy`. */
+    SESSION_HEALTH,
     SESSION_TICK
 };
 

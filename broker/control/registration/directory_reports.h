@@ -41,14 +41,15 @@ struct directory_reports *directory_reports_new(struct node *node, struct loop *
  * node.directory_inbox. */
 struct report_inbox directory_reports_inbox(struct directory_reports *d);
 void directory_reports_set_epoch(struct directory_reports *d, int64_t broker_epoch);
-/* Sends the controller the ids of all cordoned log directories. Call it when they differ from those in the
- * metadata. */
+/* Sends the controller the ids of all cordoned log directories of this broker. Call it when these ids differ
+ * from the cordoned directories that the metadata lists for this broker. */
 void report_directories_cordoned(struct directory_reports *d, const struct uuid *dirs, int n);
-/* Gets all pending reports of the replicas' directories to the controller. Call it before a clean stop,
- * because an operator may remove a directory next, and then only the metadata tells which partitions that
- * directory had. ops.flushed is called, perhaps inside this call, when the controller has all reports, when a
- * request has failed, or after 5 s. */
+/* Sends the controller all pending reports that say in which log directory a replica lies. Call it before a
+ * clean stop, because an operator may remove a directory next, and then only the metadata tells which
+ * partitions that directory had. ops.flushed is called, perhaps inside this call, when the controller has all
+ * reports, when a request has failed, or after 5 s. */
 void directory_reports_flush(struct directory_reports *d);
-/* Sends no more requests. A request that is in progress ends with control_end_calls(). */
+/* Stops sending reports to the controller. A request that is already in progress continues until the caller
+ * calls control_end_calls(). */
 void directory_reports_stop(struct directory_reports *d);
 void directory_reports_drop(struct directory_reports *d);

@@ -22,9 +22,10 @@ bool health_reports_any(const struct health_reports *a);
  * DAMAGED_REPLICAS_MAX damaged replicas, and further ones are named when earlier ones have been repaired. */
 void health_reports_fill(const struct health_reports *a, struct arena *arena,
                          struct BrokerHeartbeatRequest *out);
-/* Call these two when a heartbeat is sent, and when the controller has accepted it. Only one heartbeat may be
- * in progress at a time. They complete the calls of report_await_health(), which wait until the controller
- * knows all problems reported so far. */
+/* These two functions wake the callers of report_await_health(), who wait until the controller knows all
+ * health problems reported so far. health_reports_on_heartbeat_sent() notes which callers are waiting when a
+ * heartbeat is sent. health_reports_on_heartbeat_accepted() wakes those callers when the controller has
+ * accepted that heartbeat. Only one heartbeat may be in progress at a time. */
 void health_reports_on_heartbeat_sent(struct health_reports *a);
 void health_reports_on_heartbeat_accepted(struct health_reports *a);
 void health_reports_stop(struct health_reports *a);
@@ -36,8 +37,9 @@ struct health_summary {
     int n_dirs;
     const struct slice *offline_replicas;
     int n_offline_replicas;
-    /* The names of the partitions that have set aside committed records (log/set_aside.h), from all log
-     * directories. A slash follows each name. */
+    /* The names of this broker's partitions, from all log directories, that have set aside committed records:
+     * they saved those records in a separate file before truncating them (log/set_aside.h). A slash follows
+     * each name. */
     struct slice set_aside;
     struct ids unreachable_leaders;
 };

@@ -14,7 +14,7 @@ struct isr_changes *isr_changes_new(struct node *node, struct loop *control);
  * node.isr_inbox. */
 struct report_inbox isr_changes_inbox(struct isr_changes *s);
 void isr_changes_set_epoch(struct isr_changes *s, int64_t broker_epoch);
-/* Stops sending, and hands all pending ISR changes back to the loops that proposed them. Those loops must
- * still run. */
+/* Stops sending ISR changes to the controller, and hands all pending changes back to the event loops that
+ * proposed them. Those loops must still run. */
 void isr_changes_stop(struct isr_changes *s);
 void isr_changes_drop(struct isr_changes *s);

@@ -14,7 +14,8 @@ struct BrokerHeartbeatRequest;
 struct NodeStatusResponse;
 struct log_reports;
 
-/* Creates the module. It calls `due` whenever it has reports that a heartbeat should carry. */
+/* Creates the module that collects descriptions of this broker's logs of leaderless partitions. The module
+ * calls `due` whenever it has descriptions that a heartbeat should carry to the controller. */
 struct log_reports *log_reports_new(struct node *node, struct loop *control, void (*due)(void *arg),
                                     void *arg);
 /* Returns the inbox through which other loops send their reports to this module. The caller stores it in
@@ -23,10 +24,13 @@ struct report_inbox log_reports_inbox(struct log_reports *l);
 void log_reports_drop(struct log_reports *l);
 
 bool log_reports_are_due(const struct log_reports *l);
-/* Marks the reports that were already sent as due again, because the controller may lack them. */
+/* Makes the next heartbeats carry again the descriptions of logs that were already sent, because the
+ * controller may lack those descriptions. */
 void log_reports_repeat(struct log_reports *l);
-/* Adds the oldest unsent reports of logs to a heartbeat. `previous_epoch_matches` comes from the response to
- * this broker's registration. If it is false, no report claims that its log was closed cleanly. */
+/* Adds the oldest unsent descriptions of this broker's logs of leaderless partitions to the heartbeat `out`,
+ * at most LOG_REPORTS_MAX of them. `previous_epoch_matches` comes from the response to this broker's
+ * registration, and is true if the controller has confirmed the broker's previous broker epoch. If it is
+ * false, no description claims that the broker has stopped cleanly. */
 void log_reports_fill(struct log_reports *l, bool previous_epoch_matches, struct arena *a,
                       struct BrokerHeartbeatRequest *out);
 void log_reports_describe(const struct log_reports *l, const struct image *image, struct arena *a,

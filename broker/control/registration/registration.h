@@ -16,11 +16,12 @@ struct registration;
 struct registration_ops {
     /* Called when this broker has registered, and has got a new broker epoch. */
     void (*joined)(void *arg, int64_t broker_epoch);
-    /* Called once, when the broker is unfenced and every loop has the metadata that says so. From then on,
-     * clients may connect. */
+    /* Called once, when the broker is unfenced and every event loop of the node has the metadata that says
+     * so. From then on, clients may connect. */
     void (*ready)(void *arg);
-    /* Called after registration_leave(), when other brokers lead this broker's partitions, or when this
-     * broker has stopped waiting for that (broker_session.h says when). */
+    /* Called when the controlled shutdown that registration_leave() began has ended. Either other brokers now
+     * lead this broker's partitions, or this broker has stopped waiting for that (broker_session.h says
+     * when). */
     void (*left)(void *arg);
     void (*failed)(void *arg, enum err err, const char *what);
     void *arg;
@@ -28,24 +29,27 @@ struct registration_ops {
 
 struct registration *registration_new(struct node *node, struct loop *control,
                                       const struct registration_ops *ops);
-/* Begins to register. Call it when the listeners are open. `broker` or `controller` is NULL if this node
- * doesn't have that role. The requests aren't copied, and must stay valid until the registration is
- * dropped. */
+/* Begins to register this node with the active controller. `broker` and `controller` are the requests to
+ * send; each is NULL if this node doesn't have that role. The requests aren't copied, and must stay valid
+ * until registration_drop(). Call this when the node's listeners are open. */
 void registration_start(struct registration *m, const struct BrokerRegistrationRequest *broker,
                         const struct ControllerRegistrationRequest *controller);
-/* Passes in a new metadata image. Call it when every loop has that image. */
+/* Gives the module a new metadata image, from which it learns whether this broker is fenced. Call it when
+ * every event loop of the node has that image. */
 void registration_set_image(struct registration *m, const struct image *image);
 void registration_set_leader(struct registration *m, bool local);
 /* Reports whether too many voters are dead to elect an active controller. While that is so, a shutdown
  * doesn't wait for other brokers to take over this broker's partitions. */
 void registration_set_quorum_lost(struct registration *m, bool quorum_lost);
-/* Makes the next heartbeat due, because the broker's health problems (node.health) or its reports of logs
- * (node.log_reports) have changed. */
+/* Schedules a heartbeat to the active controller. Call it when the broker's health problems (node.health) or
+ * the descriptions of its leaderless logs (node.log_reports) have changed. */
 void registration_send_health(struct registration *m);
-/* Returns true if this broker has registered, and the previous broker epoch that its registration named was
- * the epoch that the controller knew. */
+/* Returns true if this broker has registered, and the controller has confirmed the PreviousBrokerEpoch in the
+ * registration request. That means that the broker's last clean shutdown was in the last broker epoch that
+ * the controller knew. */
 bool registration_continues_last_epoch(const struct registration *m);
 void registration_leave(struct registration *m);
-/* Sends no more requests. A request that is in progress ends with control_end_calls(). */
+/* Stops sending registrations and heartbeats. A request that is already in progress continues until the
+ * caller calls control_end_calls(). */
 void registration_stop(struct registration *m);
 void registration_drop(struct registration *m);

@@ -33,15 +33,17 @@ struct metadata_fetch_ops {
     void *arg;
 };
 
-/* Starts the client. The loop net[0], on which its connections live, must be running. `transport` is NULL
- * unless this node is a controller, and must be stopped after this client. */
+/* Starts the client that fetches the metadata log and its snapshots from the voters. The event loop net[0],
+ * which has the client's connections, must be running. `transport` is NULL unless this node is a controller,
+ * and must be stopped only after this client. */
 struct metadata_fetch_client *metadata_fetch_client_start(struct node *node, struct loop *control,
                                                           const struct uuid *directory_id,
                                                           struct raft_transport *transport,
                                                           const struct metadata_fetch_ops *ops);
 void metadata_fetch_log(struct metadata_fetch_client *f, int64_t offset, int32_t epoch);
-/* Fetches the piece of the snapshot `id` that begins at byte `at`. `from` says which node to ask: a voter's
- * node id, or quorum_fetched.node of the response that named the snapshot. */
+/* Fetches the piece of the metadata snapshot `id` that begins at byte `at`. The callback ops.piece gets the
+ * result. `from` says which node to ask: either a voter's node id, or the field `node` of the struct
+ * quorum_fetched that named the snapshot. */
 void metadata_fetch_snapshot(struct metadata_fetch_client *f, int32_t from, struct snapshot_id id,
                              int64_t at);
 /* Stops the client, which makes no more callbacks from now on. When the client has stopped, `f` is freed and

@@ -51,7 +51,8 @@ struct observer_fetch {
 
 struct observers;
 struct observers *observers_new(struct node *node, struct loop *control);
-/* Begins to serve the log of the quorum `q`. Fetches that arrive earlier wait until this call. */
+/* Begins to answer observers' Fetch requests from the metadata log of the quorum `q`. Fetches that arrive
+ * earlier wait until this call. */
 void observers_open(struct observers *f, struct quorum *q);
 void observers_fetch(struct loop *here, struct observer_fetch *f);
 /* Wakes the waiting fetches. Call it when something has committed, or the leader has changed. */
@@ -59,7 +60,8 @@ void observers_wake(struct observers *f);
 void observers_stop(struct observers *f);
 void observers_drop(struct observers *f); /* allowed only when no fetch is waiting */
 
-/* How far an observer has copied the metadata log, as its fetches show. The times are on the wall clock. */
+/* How far an observer (a node that doesn't vote) has copied the metadata log, as its fetches show. The times
+ * are on the wall clock. */
 struct known_observer {
     int32_t replica;
     struct uuid directory;

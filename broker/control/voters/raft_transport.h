@@ -42,8 +42,8 @@ struct raft_transport_settings {
 };
 
 struct raft_transport_ops {
-    /* Reports which metadata directory another controller uses. Pass the arguments on to
-     * quorum_note_directory(). */
+    /* Called when the controller `node` has said in a RaftHello which metadata directory it uses. The
+     * callback should pass its arguments on to quorum_note_directory(). */
     void (*hello)(void *arg, int32_t node, const struct uuid *directory_id);
     /* Delivers a Raft message from `node`. `bytes` is valid only during the call. Return false if the message
      * is malformed; the connection on which it came is then closed. */
@@ -96,12 +96,13 @@ struct voter_check {
 };
 void voter_check_start(struct raft_transport *l, struct voter_check *v);
 /* Looks up the address of the controller `node`. Returns false if the address isn't known. Call it only on
- * the loop net[0]. *host is valid only until the current callback of that loop returns. */
+ * net[0], the event loop that has the connections between controllers. *host is valid only until the current
+ * callback of that loop returns. */
 bool raft_transport_find_address(const struct raft_transport *l, int32_t node, struct slice *host,
                                  uint16_t *port);
-/* The address of another controller. raft_transport_addresses() lists all known addresses, and returns their
- * number. Call it only on the loop net[0]. The hosts are valid only until the current callback of that loop
- * returns. */
+/* The address of another controller. raft_transport_addresses() puts all known addresses into `out`, and
+ * returns their number. Call that function only on net[0], the event loop that has the connections between
+ * controllers. The `host` strings are valid only until the current callback of that loop returns. */
 struct controller_address {
     int32_t node;
     struct slice host;

@@ -23,7 +23,7 @@ struct peer_address {
     uint16_t port;
 };
 
-/* The time between two probes, which are repeated RaftHello requests, to a connected controller. Controllers
+/* The time between two probes of a connected controller. A probe is a repeated RaftHello request. Controllers
  * that aren't connected are probed less often. */
 enum { RAFT_PROBE_MS = 3000 };
 enum transport_peer_state { TRANSPORT_PEER_IDLE, TRANSPORT_PEER_HELLO, TRANSPORT_PEER_CONNECTED };
@@ -76,8 +76,8 @@ struct controller_search {
 
 struct raft_transport {
     struct node *node;
-    /* The loop net[0]. It is remembered here because the array of all loops belongs to the control loop, and
-     * may move. */
+    /* net[0], the event loop that has the connections between controllers. The pointer is copied here because
+     * the array of all loops belongs to the control loop, and may be reallocated. */
     struct net_loop *first;
     struct loop *control, *net;
     struct raft_transport_ops ops;
@@ -118,8 +118,8 @@ void known_controllers_learn(struct raft_transport *l, const struct RaftHelloRes
                              struct slice host);
 void known_controllers_fill(const struct raft_transport *l, struct arena *a, struct RaftHelloResponse *out);
 void raft_hello_fill(const struct raft_transport *l, int32_t node, struct RaftHelloRequest *out);
-/* Schedules a search for the addresses of voters that aren't connected. Call it after each change of the
- * connections. */
+/* Schedules a search for the addresses of voters that aren't connected, if such a search is needed. The
+ * search asks other controllers. Call this after each change of the connections. */
 void controller_search_schedule(struct raft_transport *l);
 void controller_search_init(struct raft_transport *l);
 void transport_peers_drop(struct raft_transport *l);
@@ -127,11 +127,14 @@ void transport_peers_drop(struct raft_transport *l);
 /* ---- raft_transport.c, on the loop net[0] ---- */
 /* Connects to the peer, if the peer has no connection yet and should have one. */
 void transport_peer_connect(struct transport_peer *p);
-/* Call this when an incoming RaftHello has named another directory for this peer than the known one. Sends
- * the peer a RaftHello, to find out whether the known directory is still in use. */
+/* Sends the peer (another controller) a RaftHello request, to find out whether the peer still uses the
+ * metadata directory that this node knows of. Call this when an incoming RaftHello has named a different
+ * directory for that peer. */
 void transport_peer_verify(struct transport_peer *p);
-/* Call the first function when the peer has sent a RaftHello on an incoming connection, and the second when
- * such a connection has ended. */
+/* These two functions count the incoming connections from a peer (another controller). Call
+ * transport_peer_hello_received() when the peer has sent a RaftHello on such a connection. It marks the peer
+ * as alive, stores the peer's directory id, and connects to the peer. Call transport_peer_disconnected() when
+ * such a connection has ended. After the last connection, it checks whether the peer is dead. */
 void transport_peer_hello_received(struct transport_peer *p, const struct uuid *directory_id);
 void transport_peer_disconnected(struct transport_peer *p);
 void transport_peer_retry(struct timer *timer); /* the callback of the peer's back-off timer */

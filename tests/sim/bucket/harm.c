@@ -94,7 +94,8 @@ static const struct viewed_partition *find_viewed(const struct bucket_judge *j, 
     return p < j->view->partitions + j->view->n_partitions ? p : NULL;
 }
 
-/* True if each offset from `first` to `end` is on the disk of one of these nodes. */
+/* True if each offset from `first` to `end` is in the log of one of these nodes. A segment may still have bytes
+ * before its log's start, but the replica has given those up, for example because some were damaged. */
 static bool do_disks_have(const struct bucket_judge *j, const struct viewed_partition *p, uint32_t nodes,
                           int64_t first, int64_t end)
 {
@@ -109,8 +110,9 @@ static bool do_disks_have(const struct bucket_judge *j, const struct viewed_part
             const struct replica_files r = replica_files_read(j->history->s, &a, node, &p->name);
 
             for (const struct stored_batch *b = r.batches.v; b < r.batches.v + r.batches.n; b++)
-                first = b->view.base_offset <= first && first <= b->view.last_offset ? b->view.last_offset + 1
-                                                                                     : first;
+                first = MAX(b->view.base_offset, r.log_start) <= first && first <= b->view.last_offset
+                            ? b->view.last_offset + 1
+                            : first;
         }
     }
     arena_drop(&a);

@@ -6,7 +6,10 @@
 #include "broker/events/history.h"
 #include "log/dir/reserve.h"
 
-enum { WAITING_MAX = 4096, SERIES_TICK_MS = 2000, RETRY_MS = 60000, FILE_BYTES_MAX = 2 * HISTORY_BYTES };
+enum { WAITING_MAX = 4096, SERIES_TICK_MS = 2000, RETRY_MS = 60000 };
+
+/* No file is larger, even if it was written with the highest events.max.bytes. */
+enum { FILE_BYTES_MAX = 3 * (64 << 20) };
 
 /* The last free bytes of the disk are for the metadata log, above all those of its reserve. */
 enum { DISK_ROOM = 4 * LOG_RESERVE_BYTES };
@@ -96,7 +99,8 @@ static void begin_save(struct timer *timer)
 {
     struct events *all = container_of(timer, struct events, save_due);
     struct save *s = &all->save;
-    const bool appends = all->saved_id > 0 && all->file_bytes > 0 && all->file_bytes < FILE_BYTES_MAX;
+    const bool appends = all->saved_id > 0 && all->file_bytes > 0 &&
+                         all->file_bytes < 2 * config_int(all->node->config, C_events_max_bytes);
 
     *s = (struct save){
         .is_running = true, .at = appends ? all->file_bytes : 0, .last_id = all->history.last_id};
@@ -111,7 +115,7 @@ static void load_file(struct events *all)
     struct bytes file;
 
     bytes_init(&file, all->node->heap);
-    if (!whole_file_read(all->node->io, path, FILE_BYTES_MAX + HISTORY_BYTES, &file) &&
+    if (!whole_file_read(all->node->io, path, FILE_BYTES_MAX, &file) &&
         event_history_load(&all->history, bytes_slice(&file)))
         all->file_bytes = (int64_t)file.len;
     all->saved_id = all->history.last_id;
@@ -238,7 +242,7 @@ struct events *events_new(struct node *node, struct loop *loop)
     all->node = node;
     all->loop = loop;
     io_random(node->io, &seed, sizeof(seed));
-    event_history_init(&all->history, node->heap, seed, HISTORY_BYTES);
+    event_history_init(&all->history, node->heap, seed, (size_t)config_int(node->config, C_events_max_bytes));
     all->history.on_series_line = log_if_rebalance;
     all->series_due.fire = on_series_due;
     all->save_due.fire = begin_save;

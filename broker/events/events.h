@@ -6,7 +6,7 @@
  * again a minute later.
  *
  * Loop:   the control loop, except for events_add().
- * Memory: HISTORY_BYTES, which is about 15,000 events. The file has at most about twice as much.
+ * Memory: at most events.max.bytes. The file has at most about twice as much.
  * Ends:   events that come after events_stop() are dropped. New events are also dropped while thousands are
  *         queued for a control loop that hangs. Events of the kind EVENT_CLIENT are dropped first, because
  *         clients without a login can cause them. */
@@ -17,7 +17,7 @@
 #include "proto/schema/NodeEvents.h"
 
 #define EVENTS_FILE "weir-events"
-enum { HISTORY_BYTES = 6 << 20, EVENTS_SAVE_MS = 1000 };
+enum { EVENTS_SAVE_MS = 1000 };
 
 /* Creates the node's history, and loads the saved events from the file. `loop` is the control loop. */
 struct events *events_new(struct node *node, struct loop *loop);

@@ -18,7 +18,7 @@ SHARED, PARTITIONS, RECORDS = "shared", 3, 60
 SEGMENT_BYTES = 1 << 20
 MINUTE = 60_000
 
-# What takes hours or days by default happens within a minute or two.
+# What takes hours or days by default happens within a minute or two, and what has a limit reaches that limit as soon.
 SHORT_EXPIRIES = [
     "offsets.retention.minutes=1", "offsets.retention.check.interval.ms=5000", f"transactional.id.expiration.ms={MINUTE}",
     f"producer.id.expiration.ms={MINUTE}", f"log.retention.ms={MINUTE}", f"log.roll.ms={MINUTE}", "log.retention.check.interval.ms=5000",
@@ -26,7 +26,7 @@ SHORT_EXPIRIES = [
     "log.cleaner.min.cleanable.ratio=0.1", f"log.scrub.interval.ms={MINUTE}", f"metadata.log.max.snapshot.interval.ms={MINUTE}",
     f"metadata.log.segment.ms={MINUTE}", f"metadata.max.retention.ms={MINUTE}", "backup.interval.ms=10000",
     f"backup.retention.ms={MINUTE}", f"bucket.grace.ms={MINUTE}", "remote.log.manager.task.interval.ms=2000",
-    f"bucket.cache.bytes={8 << 20}", "balancer.interval.ms=5000", f"balancer.window.ms={MINUTE}"]
+    f"bucket.cache.bytes={8 << 20}", "events.max.bytes=65536", "balancer.interval.ms=5000", f"balancer.window.ms={MINUTE}"]
 SETTINGS = [*SHORT_EXPIRIES, "quorum.election.ms=1000", "group.initial.rebalance.delay.ms=0", "metrics.partitions=true",
             *(f"{topic}.num.partitions={PARTITIONS}" for topic in ("offsets.topic", "transaction.state.log", "share.coordinator.state.topic"))]
 KINDS_OF_TOPIC = [{}, {"cleanup.policy": "compact"}, {"remote.storage.enable": "true"}]
@@ -58,6 +58,9 @@ class SecuredCluster(Brokers):
         clients.create_topic(self, SHARED, PARTITIONS, 3, {"remote.storage.enable": "true", "segment.bytes": str(SEGMENT_BYTES),
                                                            "local.retention.ms": "10000"})
         self.sql_server = Server(directory / "sql", self, "-c", self.admin_file)
+        # The SQL catalog keeps all statements (docs/limitations.md). With the default segment.ms they lie in one segment.
+        self.command("sql", "CREATE TYPE first_entry AS INT")
+        self.command(f"configs --alter --topic _weir-sql-default_-catalog --add-config segment.ms={7 * 24 * 60 * MINUTE}")
 
     def command(self, line, *words, **options):
         return self.weir(line, *words, "-c", self.admin_file, **options)

@@ -7,7 +7,6 @@ import os
 import re
 import statistics
 import time
-import traceback
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -76,13 +75,8 @@ class Figures:
                 if after > (before * CPU_GROWTH_MAX if figure == "CPU ms" else before + GROWTH_MAX[figure])}
 
 
-def live_or_report(tenant):
-    """A long run shows a failure at once, and not only at its end."""
-    try:
-        tenant.live()
-    except Exception:
-        print(tenant.name, traceback.format_exc(), flush=True)
-        raise
+def failures(lives):
+    return {number: life.exception() for number, life in enumerate(lives) if life.done() and life.exception()}
 
 
 def test_one_tenant_comes_and_goes(tmp_path):
@@ -100,15 +94,16 @@ def test_a_cluster_levels_off_while_tenants_come_and_go(tmp_path, capsys):
     AGEING_MINUTES."""
     cluster, began = SecuredCluster(tmp_path), time.monotonic()
     figures, lives = Figures(cluster), []
-    with capsys.disabled(), ThreadPoolExecutor(TENANTS_AT_ONCE) as pool:
+    with ThreadPoolExecutor(TENANTS_AT_ONCE) as pool:
         for number in range(int(float(os.environ.get("AGEING_MINUTES", 60)) * 60 / SECONDS_BETWEEN_TENANTS)):
             time.sleep(max(0, began + number * SECONDS_BETWEEN_TENANTS - time.monotonic()))  # the rate of the load, and no wait for an event
-            lives.append(pool.submit(live_or_report, Tenant(cluster, number)))
+            lives.append(pool.submit(Tenant(cluster, number).live))
             figures.take()
             if (number + 1) % TENANTS_IN_COLUMN == 0:
-                print(f"\n{number + 1} tenants have come, {sum(life.done() for life in lives)} have left; each column is 5 minutes",
-                      figures.table((number + 1) // TENANTS_IN_COLUMN), sep="\n", flush=True)
-    assert not {number: life.exception() for number, life in enumerate(lives) if life.exception()}
+                with capsys.disabled():
+                    print(f"\n{number + 1} tenants have come. Each column is 5 minutes.", figures.table((number + 1) // TENANTS_IN_COLUMN),
+                          f"Failures: {failures(lives)}", sep="\n", flush=True)
+    assert not failures(lives)
     cluster.command("status")
     cluster.stop()
     assert not figures.growing()

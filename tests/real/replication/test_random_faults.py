@@ -51,6 +51,7 @@ SETTINGS = [
     "log.scrub.interval.ms=3000", "log.flush.offset.checkpoint.interval.ms=2000", "log.cleaner.backoff.ms=2000",
     "log.retention.check.interval.ms=5000", "log.segment.delete.delay.ms=1000", "leader.imbalance.check.interval.seconds=3",
     *FREQUENT_SNAPSHOTS, "metadata.log.segment.ms=30000",  # each batch of the metadata log takes memory until its segment is deleted
+    "events.max.bytes=65536",  # the history of events is full before the memory is measured
     # Longer than any round. A replica that is away for longer misses tombstones, as in Kafka.
     "log.cleaner.delete.retention.ms=90000"]
 

@@ -21,8 +21,9 @@
 #pragma once
 #include "base/io.h"
 
-/* Prepares a call that is passed to a function instead of being posted to a loop, as in part_stop(part,
- * call_begin(…)). When that function completes the call, `done` runs on the loop `here`. Returns `call`. */
+/* Prepares `call` as the completion handle for an asynchronous function, as in part_stop(part,
+ * call_begin(…)). Nothing is posted yet. When that function has finished and calls loop_return(), `done` runs
+ * on the event loop `here`. Returns `call`. */
 static inline struct msg *call_begin(struct loop *here, struct msg *call, msg_fn done)
 {
     call->caller = here;

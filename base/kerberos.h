@@ -39,6 +39,7 @@ enum err kerberos_step(struct kerberos *k, struct slice token, struct bytes *out
 /* After authentication, kerberos_seal() adds integrity protection to a message, and kerberos_unseal() verifies a message from the peer. */
 enum err kerberos_seal(struct kerberos *k, struct slice message, struct bytes *out, struct bytes *why);
 enum err kerberos_unseal(struct kerberos *k, struct slice sealed, struct bytes *out, struct bytes *why);
-/* For a server: returns the client's principal, such as alice@EXAMPLE.COM, and this machine's realm, which may be empty. */
+/* For a server, after a login: appends the client's principal, such as alice@EXAMPLE.COM, to `principal`.
+ * Appends this machine's default Kerberos realm, if there is one, to `realm`. */
 void kerberos_client(struct kerberos *k, struct bytes *principal, struct bytes *realm);
 void kerberos_end(struct kerberos *k);

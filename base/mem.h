@@ -67,8 +67,9 @@ struct usage {
 /* Adds `amount` to the counter and to its parents. Does nothing if `u` is NULL. */
 void usage_add(struct usage *u, int64_t amount);
 size_t usage_amount(const struct usage *u);
-/* Makes the counter `u` include the bytes that are allocated from the child heap `part`. A counter that
- * included them before no longer does. No other thread may use the heap during the call. */
+/* Makes the counter `u` include the bytes that are allocated from the child heap `part` (see heap_part()). If
+ * another counter has included those bytes so far, they are subtracted from that counter. No other thread may
+ * use the heap during the call. */
 void heap_count_in(struct heap *part, struct usage *u);
 
 /* An allowance is a soft limit on all memory of one piece of work, such as a request, on any number of
@@ -81,8 +82,8 @@ struct allowance {
     bool (*count)(struct allowance *a, size_t bytes);
     atomic_bool exceeded;
 };
-/* Counts `bytes` against the allowance, and sets a->exceeded if they exceed it. `a` may be NULL, which means
- * no limit. */
+/* Counts `bytes` against the allowance, which is a soft limit on the memory of one request or job. Sets
+ * a->exceeded if the limit is now exceeded. `a` may be NULL, which means no limit. */
 void allowance_count(struct allowance *a, size_t bytes);
 static inline bool allowance_exceeded(const struct allowance *a) /* `a` may be NULL */
 {

@@ -35,8 +35,8 @@ struct pool_job;
 typedef void (*pool_fn)(struct pool_job *job);
 struct pool_job {
     struct msg call;
-    /* While `work` runs, the loop of the thread that runs it. `work` may pass it to loop_spent() and
-     * loop_now(). */
+    /* While `work` runs, the event loop of the pool's thread that runs the job. `work` may pass this loop to
+     * loop_spent() and loop_now() to measure time. */
     struct loop *loop;
     /* Only pool.c uses the remaining fields. */
     struct pool_queue *queue;
@@ -61,8 +61,8 @@ void pool_queue_init_within(struct pool_queue *q, struct pool_queue *outer, int 
 /* Changes how many jobs of the queue may run at a time. Running jobs continue, even if they exceed the new
  * limit. Any loop may call this. */
 void pool_queue_resize(struct pool_queue *q, int jobs_at_once);
-/* Pauses and resumes the queue. No job of `q` begins while there have been more pauses than resumes. Any loop
- * may call these functions. */
+/* pool_queue_pause() keeps further jobs of `q` from beginning, until a matching pool_queue_resume(). Pauses
+ * nest, so two pauses need two resumes. Any event loop may call these functions. */
 void pool_queue_pause(struct pool_queue *q);
 void pool_queue_resume(struct pool_queue *q);
 
@@ -70,7 +70,8 @@ struct pool_progress {
     bool running;   /* true if at least one job of the queue is running, or admitted to run */
     uint32_t ended; /* How many jobs of the queue have ended so far. The counter wraps around. */
 };
-/* Tells whether the queue's jobs make progress. Any loop may call this. */
+/* Returns whether a job of the queue is running, and how many jobs have ended. By comparing two results, a
+ * caller can notice that the jobs hang. Any event loop may call this. */
 struct pool_progress pool_queue_progress(const struct pool_queue *q);
 
 void pool_call(struct loop *here, struct pool_queue *q, struct pool_job *job, pool_fn work, msg_fn done);

@@ -1,6 +1,6 @@
 /* Reports the CPU time, memory and descriptors that this process uses. In the simulator, all values are zero.
  *
- * Loop: call it on a DISK loop (io.h), because it may block. */
+ * Loop: io_process_usage() may block, so call it on an event loop that may block (a DISK loop, see io.h). */
 #pragma once
 #include "base/io.h"
 

@@ -43,10 +43,10 @@ void trace_about(struct io *io, enum trace_id id, const char *subject, const cha
 #define TRACE_ALWAYS(io, name, ...) trace_always(io, TR_##name, TR_FORMAT_##name, ##__VA_ARGS__)
 void trace_always(struct io *io, enum trace_id id, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* Increments the event's counter without writing a log line. */
+/* Counts one occurrence of this kind of log line (`id`), without writing the line. */
 void trace_count_only(struct io *io, enum trace_id id);
-/* Returns true if the current log levels let this event be logged. Check this before you compute something
- * costly for the line. */
+/* Returns true if the current log levels let this kind of log line (`id`) be written. Check this before you
+ * compute something costly for the line. */
 bool trace_is_enabled(struct io *io, enum trace_id id);
 uint64_t trace_count(const struct trace *t, enum trace_id id);
 const char *trace_name(enum trace_id id);
@@ -62,7 +62,8 @@ struct trace_listener {
  * the listener is removed. */
 void trace_set_listener(struct trace *t, struct trace_listener *l);
 
-/* The index of the logger `root`. No event belongs to this logger, which only supplies the default level. */
+/* The index of the logger `root`. No log line belongs to this logger, which only supplies the default level
+ * for the other loggers. */
 enum { TRACE_ROOT = 0 };
 int trace_logger_count(void);
 const char *trace_logger_name(int logger);

@@ -44,8 +44,8 @@ struct balance_input {
     const struct view *view;
     struct ids leaving, gone;
     struct ids unsettled; /* brokers that have only just started, or are stopping */
-    /* Topics whose replicas move only off brokers that are being emptied or have long been down. Sorted by
-     * name. */
+    /* Topics that the balancer leaves alone, except that it moves their replicas off brokers that are being
+     * emptied or have long been down. Sorted by name. */
     struct view_names pinned;
     /* The topics and brokers whose placement an operator has recently changed by hand (metadata/holds.h). To
      * even out the load, the balancer doesn't change these topics, and gives these brokers nothing.
@@ -53,9 +53,10 @@ struct balance_input {
     struct view_names held_topics;
     struct ids held_brokers;
     struct slice leader_rack; /* the rack that should have the leaders, or empty if no rack is preferred */
-    int copies_max;           /* the most steps of this round that may copy a replica */
-    /* True if earlier rounds have begun to even out the load, and haven't finished. The tolerances are then
-     * tighter. */
+    /* The most reassignments that copy a replica which this call of balance_next() may return. */
+    int copies_max;
+    /* True if the balancer has begun to even out the load, and hasn't finished. It then tolerates smaller
+     * differences between the brokers than it does before it begins. */
     bool is_under_way;
 };
 
@@ -69,13 +70,14 @@ struct balance_step {
     enum balance_reason reason;
 };
 
-/* Steps that only reorder a partition's replicas are added to a round until the round has this many steps. */
+/* balance_next() adds reassignments that only reorder a partition's replicas to its result until the result
+ * has this many reassignments. */
 enum { BALANCE_STEPS_MAX = 512 };
 
 struct balance_round {
     /* The reassignments to start now, the most urgent first. A partition has at most one step. */
     VECTOR(struct balance_step) steps;
-    int steps_left; /* the steps of the whole plan, including those in `steps` */
+    int steps_left; /* The number of reassignments in the whole plan, including those in `steps`. */
     /* How many moves off brokers that are being emptied or have long been down could begin now, if copies_max
      * didn't limit them. */
     int replacements;

@@ -17,7 +17,7 @@
 enum { FINDING_NAMES_MAX = 20 };
 
 struct diagnosis {
-    struct finding *v; /* works with the macros of vector.h */
+    struct finding *v; /* The problems that were found. The struct works with the macros of vector.h. */
     int n, capacity;
 };
 
@@ -26,7 +26,8 @@ struct finding {
     /* The severity. VERDICT_OK means that the finding is only information, and no problem. */
     enum verdict level;
     const char *what;
-    /* What the operator can do about the problem. NULL if this finding is the effect of another finding. */
+    /* What the operator can do about the problem. NULL if this problem is only an effect of another problem,
+     * which has the advice. */
     const char *next;
     /* The topics and groups that the finding concerns, at most FINDING_NAMES_MAX of each. */
     struct view_names topics, groups;

@@ -16,10 +16,11 @@ enum { NAMED_MAX = 5 }; /* The most brokers, topics or disks that one sentence l
 struct examination {
     struct arena *arena;
     const struct view *view;
-    /* The top-level findings, indexed by finding_id. An element whose `what` is NULL wasn't found. */
+    /* The problems that are listed at the top level, and not as effects of other problems, indexed by
+     * finding_id. If an element's `what` is NULL, the cluster doesn't have that problem. */
     struct finding causes[FINDING_KINDS];
-    /* For each broker, in the order of view.brokers, the finding that explains why the broker's replicas may
-     * be missing. */
+    /* For each broker, in the order of view.brokers, the problem that explains why the broker's replicas may
+     * be missing, such as that the broker is down. NO_FINDING if there is none. */
     enum finding_id *broker_causes;
 };
 
@@ -42,11 +43,12 @@ struct values {
     const char *names, *detail;
 };
 
-/* Adds the finding `id` as an effect of the finding `cause`, which must have been added before. If `cause` is
- * NO_FINDING, the finding is added at the top level. */
+/* Adds the problem `id` to the diagnosis as an effect of the problem `cause`, which must have been added
+ * before. If `cause` is NO_FINDING, the problem is added at the top level. */
 struct finding *add_finding(struct examination *x, enum finding_id cause, enum finding_id id,
                             struct values values);
-/* Adds a top-level finding about the brokers, topics or disks in `s`. Does nothing if `s` is empty. */
+/* Adds the problem `id` about the brokers, topics or disks in `s` to the top level of the diagnosis. Does
+ * nothing if `s` is empty. */
 void add_cause(struct examination *x, enum finding_id id, const struct subjects *s, const char *detail);
 void add_advice(struct examination *x, enum finding_id cause, enum finding_id advice, struct values values);
 

@@ -52,8 +52,8 @@ enum { LIMITS_RECENT_MINUTES = 5 };
 enum node_limit {
     LIMIT_REQUEST_MEMORY = 1, /* a request had to wait for memory */
     LIMIT_REQUEST_SIZE = 2,   /* a request was too large */
-    /* The memory for groups has reached its limit. The next two bits say the same for transactions and for
-     * metadata. See broker/node/state_memory.h. */
+    /* The memory for groups has reached its limit. LIMIT_TRANSACTIONS and LIMIT_METADATA say the same for
+     * transactions and for metadata. See broker/node/state_memory.h. */
     LIMIT_GROUPS = 4,
     LIMIT_TRANSACTIONS = 8,
     LIMIT_METADATA = 16,

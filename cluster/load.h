@@ -10,7 +10,8 @@
 #include "base/containers/map.h"
 #include "proto/schema/NodeLoad.h"
 
-/* What a row of load is about. The API NodeLoad uses these numbers. */
+/* Whether an entry of `weir top` has the load of a client, a user, a topic or a partition. The API NodeLoad
+ * uses these numbers. */
 enum load_view { LOAD_CLIENTS, LOAD_USERS, LOAD_TOPICS, LOAD_PARTITIONS, LOAD_VIEWS };
 enum load_order {
     /* Sorts by the bytes in both directions. Each request counts as LOAD_REQUEST_BYTES extra bytes, so that a
@@ -41,13 +42,14 @@ struct load_rows {
 void load_sum_init(struct load_sum *s, struct arena *a, uint64_t seed);
 /* Frees the sum's own memory. The rows stay valid, because they are in the arena. */
 void load_sum_drop(struct load_sum *s);
-/* Adds a row to the sum for the same client, user, topic or partition. Rates are added up, and a rate that is
- * negative or NaN counts as 0. Throttling isn't added up: a client gets the value of the broker that
- * throttles it most. */
+/* Adds `row`, which is the load of one client, user, topic or partition, to the sum for that same client,
+ * user, topic or partition. Rates are added up, and a rate that is negative or NaN counts as 0. Throttling
+ * isn't added up: a client gets the value of the broker that throttles it most. */
 void load_sum_add(struct load_sum *s, const load_row *row);
 /* Like load_sum_add(), but also adds a client's load to its user's row, and a partition's load to its topic's
  * row. */
 void load_sum_add_with_parent(struct load_sum *s, const load_row *row);
-/* Returns at most `limit` rows of the kind `view`, sorted by `order` with the busiest first. */
+/* Returns the loads of the busiest clients, users, topics or partitions, whichever `view` selects. The result
+ * has at most `limit` entries, sorted by `order` with the busiest first. */
 struct load_rows load_sum_busiest(const struct load_sum *s, enum load_view view, enum load_order order,
                                   int limit);

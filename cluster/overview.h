@@ -10,8 +10,8 @@
 
 enum { OVERVIEW_MOVES_MAX = 50 };
 
-/* Writes the cluster's problems. `since_ms` has the time at which each kind of problem began, or 0 if that is
- * unknown. */
+/* Writes the cluster's problems as the JSON array "findings". `since_ms` has the time at which each kind of
+ * problem began, or 0 if that is unknown. */
 void overview_write_findings(struct json *j, const struct diagnosis *d,
                              const int64_t since_ms[FINDING_KINDS]);
 void overview_write_balancer(struct json *j, struct arena *a, const struct BalancerStatus *s);

@@ -40,7 +40,8 @@ struct roll {
     int32_t restarting; /* the id of the node that is restarting, or -1 if none is */
     bool is_broker, is_voter;
     int64_t epoch; /* the restarting node's broker epoch before its restart */
-    /* The time of the first view after the node's restart, or -1 if there has been no such view yet. */
+    /* The time of the first snapshot of the cluster's state (struct view) after the node's restart, or -1 if
+     * there has been no such snapshot yet. */
     int64_t since_ms;
     /* The program (weir or Kafka) that the nodes must run after their restarts. If it is unknown, any program
      * will do. */
@@ -48,8 +49,9 @@ struct roll {
     /* True if a voter may restart even in a quorum of only two voters, which makes the quorum unavailable
      * meanwhile. */
     bool allows_unavailable;
-    /* The caller sets this if the view comes from the restarted broker itself, over a new connection. See
-     * rule 4 at the top of this file. */
+    /* The caller sets this if the cluster's state that it passes to roll_next() comes from the restarted
+     * broker itself, over a new connection. Apache Kafka reports no broker epochs, so only that proves that
+     * the broker's new process runs (rule 4 above). */
     bool from_new_process;
 };
 
@@ -60,12 +62,12 @@ struct roll_step {
     char why[ROLL_WHY_MAX]; /* for ROLL_WAIT, what the roll waits for, as a clause for a message */
 };
 
-/* Decides the roll's next step from the view `v`. If the step is ROLL_RESTART, the caller must restart that
- * node before it calls this function again. */
+/* Decides the next step of a rolling restart from the cluster's state `v`. If the step is ROLL_RESTART, the
+ * caller must restart that node before it calls this function again. */
 void roll_next(struct roll *r, const struct view *v, struct roll_step *out);
 
-/* Returns how long the roll's current wait may take in a healthy cluster. Until that time has passed, showing
- * the wait's reason would only alarm the user. */
+/* Returns how long the current wait of a rolling restart may take in a healthy cluster. Until that time has
+ * passed, the caller shouldn't show the wait's reason, which would only alarm the user. */
 int roll_usual_wait_ms(const struct roll *r);
 
 /* Fills `order` with the remaining nodes, in the order in which they will restart if the active controller

@@ -70,21 +70,23 @@ struct view_broker {
      * restore.point. */
     int restoring_topics;
     struct slice first_restoring_topic;
-    /* In how many partitions that this broker leads compaction can't remove tombstones yet, because the
-     * backup or a follower has yet to copy them. `awaited_follower` is the id of one such follower. */
+    /* In how many of the partitions that this broker leads compaction can't remove tombstones yet, because
+     * the backup (first field) or a follower (second field) has yet to copy the tombstones.
+     * `awaited_follower` is the id of one such follower. */
     int32_t purges_awaiting_backup, purges_awaiting_followers, awaited_follower;
     struct view_names full_dirs, hanging_dirs, late_threads;
     struct ids unreachable_leaders;
-    /* True if the broker has more logs of leaderless partitions than its status can list, so that some may be
-     * missing. */
+    /* True if the broker's list of its logs of leaderless partitions has reached the size limit of a
+     * NodeStatus response, so that the list may be incomplete. */
     bool omits_logs;
-    /* Two lists of partitions. For the first, the broker has truncated committed records and saved them in a
-     * file (log/set_aside.h). For the second, the broker's replica is offline. */
+    /* `committed_set_aside` lists the partitions in which the broker has truncated committed records and
+     * saved them in a file (log/set_aside.h). `offline_replicas` lists the partitions whose replica on this
+     * broker is offline. */
     struct view_names committed_set_aside, offline_replicas;
     bool metadata_damaged, unconfirmed_set_aside;
     int unverified_replicas;
-    /* The number of the broker's replicas in repair that aren't marked individually with
-     * view_replica.in_repair. */
+    /* The number of the broker's damaged replicas that are being repaired, apart from those that have
+     * view_replica.in_repair set. */
     int replicas_in_repair;
     /* The reason why the broker has refused to report its status, or NULL if it hasn't refused. */
     const char *status_error;
@@ -107,10 +109,10 @@ struct view_replica {
     const char *holds;
 };
 
-/* A struct view_traffic has a partition's produced bytes per second and its growth, as struct traffic in
- * broker/data/replica/traffic_meter.h defines them. The numbers come from the replica that has measured for
- * the longest time. `measured` is that time in thousandths of the measuring window, so VIEW_WHOLE_WINDOW
- * means one whole window. */
+/* A struct view_traffic has the bytes per second that are produced to a partition, and the bytes by which the
+ * partition's log grows in one measuring window (balancer.window.ms). The numbers come from the replica that
+ * has measured for the longest time (broker/data/replica/traffic_meter.h). `measured` is that time in
+ * thousandths of the window, so VIEW_WHOLE_WINDOW means one whole window. */
 enum { VIEW_WHOLE_WINDOW = 1000 };
 struct view_traffic {
     int64_t bytes_per_s, growth;
@@ -146,8 +148,8 @@ struct view_lagging_group {
 struct view_troubled_group {
     struct slice id;
     struct slice rebalance_reason; /* why the group rebalances, or empty if it doesn't keep rebalancing */
-    /* How much of the retention the group's lag has used up, in thousandths. RETENTION_EXCEEDED if the group
-     * has already lost records, and 0 if no record is in danger. */
+    /* How near the group's oldest unread record is to being deleted by retention, in thousandths.
+     * RETENTION_EXCEEDED if unread records were already deleted, and 0 if no record is in danger. */
     int retention_used;
 };
 
@@ -200,14 +202,16 @@ struct view {
     /* The balancer's status. NULL if it wasn't read, or the controllers have no balancer. */
     const struct BalancerStatus *balancer;
     int moving; /* the number of partitions that are being reassigned */
-    /* True if the user lacks the permission to describe the cluster, so that most of the view is missing. */
+    /* True if the user lacks the permission to describe the cluster, so that most fields of this struct are
+     * empty. */
     bool forbidden;
     /* The number of replicas on the brokers' disks whose partitions the view lacks. Those partitions are new,
      * deleted, or hidden from the user. */
     int unlisted_replicas;
     /* True if a replica on a broker's disk belongs to a topic that the user may not describe. */
     bool has_hidden_topics;
-    /* This list and the next three are empty unless they were requested when the view was read. */
+    /* The ranges of offsets whose records no replica has any more. This list, `lagging`, `troubled` and
+     * `share_groups` are empty unless the caller has asked for them when it read the cluster's state. */
     VECTOR(struct view_loss) lost;
     VECTOR(struct view_lagging_group) lagging;
     VECTOR(struct view_troubled_group) troubled;
@@ -253,6 +257,6 @@ void view_add_dirs(struct arena *a, struct view *v, struct view_broker *b,
 /* Adds what a node has reported about itself to the view. The view points into `status` afterwards. */
 void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
                      const struct NodeStatusResponse *status);
-/* Returns the bucket status of the broker that writes the backup's restore points, or NULL if no broker
- * writes them. */
+/* Returns the bucket status of the broker that writes the backup's restore points (the states to which the
+ * cluster can be restored). Returns NULL if no broker writes them. */
 const struct NodeStatusResponse_BucketStatus *view_backup(const struct view *v);

@@ -99,9 +99,10 @@ enum { LIVENESS_MIN_ELECTIONS = 3 };
 
 struct config;
 
-/* These functions return the value of a setting by its id. It is a bug to call the function for a type other
- * than the setting's type, or to read a number or boolean that is null. Only strings and lists may be null. A
- * null string is returned as NULL, and a null list as an empty list. */
+/* config_int(), config_bool(), config_double() and config_str() return the value of a node's setting by its
+ * id. It is a bug to call the function for a type other than the setting's type, or to read a number or
+ * boolean that is null. Only strings and lists may be null. A null string is returned as NULL, and a null
+ * list as an empty list. */
 int64_t config_int(const struct config *c, enum config_id id);
 bool config_bool(const struct config *c, enum config_id id);
 double config_double(const struct config *c, enum config_id id);
@@ -305,11 +306,13 @@ struct config_row {
     /* True if the setting holds state that weir itself writes. Lists of settings for operators leave it
      * out. */
     bool is_internal;
-    /* If weir ignores values other than the default, the reason why. NULL if such values have an effect. */
+    /* If weir ignores values of this setting other than the default, a text that says why. NULL if such
+     * values have an effect. */
     const char *idle;
     /* If weir rejects values other than the default, the reason why. NULL if such values are accepted. */
     const char *refused;
-    /* The values that weir supports in spite of `idle` or `refused`, separated by commas. */
+    /* The values that weir does support although it ignores (`idle`) or rejects (`refused`) the setting's
+     * other values, separated by commas. */
     const char *builtin;
     /* The setting's documentation. NULL if the text that config_doc() generates is enough. */
     const char *doc;

@@ -48,13 +48,14 @@ struct config_unknown {
 struct config {
     struct heap *heap;
     struct arena arena;
-    /* Each setting's text in each layer, as it was given. NULL if that layer doesn't have the setting. */
+    /* Each setting's text as it was given, for each source of settings (enum config_layer). NULL if that
+     * source doesn't have the setting. */
     const char *text[LAYER_COUNT][CONFIG_COUNT];
     /* Each setting's value in effect. For a setting of topics or groups, the default. */
     struct config_value value[CONFIG_COUNT];
     const char *shown[CONFIG_COUNT]; /* each element of `value` as text, or NULL if it is null */
-    /* The entries whose names aren't in config.def. Until config_resolve(), this includes entries that a
-     * later entry replaces. */
+    /* The given settings whose names aren't declared in config.def. Until config_resolve(), this list also
+     * has settings that a later setting of the same name replaces. */
     VECTOR(struct config_unknown) unknown;
     struct config_listener *listeners;
     int n_listeners;
@@ -152,8 +153,9 @@ struct config_verdict config_judge_override(struct slice name, struct slice valu
 /* Returns true if this node has the listener `who`, or connects to a listener of that name on the
  * controllers. `who` is the listener's name as config_classify_override() returns it. */
 bool config_uses_listener(const struct config *c, struct slice who);
-/* Returns a listener for clients or brokers that uses the security protocol named `who`, or NULL if there is
- * no such listener. */
+/* Returns a listener for clients or brokers whose security protocol has the name `who`, or NULL if there is
+ * no such listener. The name SSL also matches SASL_SSL. This helps to notice a setting listener.name.<who>.*
+ * that names a protocol in place of a listener. */
 const struct config_listener *config_listener_with_protocol(const struct config *c, struct slice who);
 /* Returns true if listener.security.protocol.map has an entry for the listener `who`. */
 bool config_maps_listener(const struct config *c, struct slice who);
@@ -167,9 +169,10 @@ void config_resolve(struct config *c);
 void config_resolve_directories(struct config *c);
 void config_put(struct config *c, enum config_layer layer, struct slice name, struct slice value);
 
-/* These functions make the checks that involve several settings. config_listeners_resolve() checks the
- * listeners, and fills in c->listeners. config_check_consistency() checks the rules between other settings.
- * After an error, both return false and write the reason to `why`. */
+/* config_listeners_resolve() and config_check_consistency() make the checks that involve several settings.
+ * config_listeners_resolve() checks the listeners, and fills in c->listeners. config_check_consistency()
+ * checks the rules between other settings. After an error, both return false and write the reason to
+ * `why`. */
 bool config_listeners_resolve(struct config *c, char *why, size_t why_size);
 bool config_needs_machine_name(const struct config *c);
 bool config_check_consistency(const struct config *c, char *why, size_t why_size);
@@ -194,7 +197,8 @@ enum err config_check_resource(enum config_resource type, struct slice resource,
  * a provider has read. */
 const char *config_expand(const struct config_world *w, const struct properties *settings, const char *text,
                           struct arena *a, const char **why);
-/* config_judge_provider() decides how weir treats a setting whose name begins with this prefix. */
+/* The prefix of the settings that define config providers. config_judge_provider() decides whether weir uses,
+ * ignores or rejects such a setting. */
 #define PROVIDERS_PREFIX "config.providers."
 struct config_verdict config_judge_provider(const struct properties *settings, const struct property *p,
                                             struct arena *a);

@@ -15,7 +15,8 @@
 
 struct settings {
     const struct config *config; /* the broker's settings, which supply the defaults */
-    /* The metadata that has the resource's own values. If it is NULL, `entries` has those values. */
+    /* The cluster's metadata, which has the values that are set on the topic, group or subscription itself.
+     * If `image` is NULL, `entries` has those values. */
     const struct image *image;
     /* The name of the topic, group or metrics subscription. Which of the three is meant follows from the id
      * of the setting that is read. */
@@ -30,16 +31,17 @@ static inline struct settings settings_of(const struct config *config, const str
     return (struct settings){.config = config, .image = image, .resource = resource};
 }
 
-/* Returns settings whose own values are `entries`. This is for values that aren't in the metadata, such as
- * those of a change that is being validated. */
+/* Returns a struct settings that reads a topic's or group's own values from `entries`, instead of from the
+ * cluster's metadata. This is for values that aren't in the metadata, such as those of a change that is being
+ * validated. */
 static inline struct settings settings_of_entries(const struct config *config,
                                                   const struct config_entry *entries, int n)
 {
     return (struct settings){.config = config, .entries = entries, .n_entries = n};
 }
 
-/* These functions return a setting's value. As for a broker's settings, it is a bug to call the function for
- * a type other than the setting's type, or to read a number that is null. */
+/* setting_int(), setting_bool() and setting_double() return the value of a topic's or group's setting. It is
+ * a bug to call the function for a type other than the setting's type, or to read a number that is null. */
 int64_t setting_int(struct settings s, enum config_id id);
 bool setting_bool(struct settings s, enum config_id id);
 double setting_double(struct settings s, enum config_id id);

@@ -16,7 +16,8 @@
 enum { DIALING_JOBS = 16 };
 
 struct lookup {
-    /* The caller fills in the following fields. */
+    /* The caller fills in the fields from `io` to `done`. `v` is the buffer for at most `max` resolved
+     * addresses. */
     struct io *io;
     const char *host;
     uint16_t port;

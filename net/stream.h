@@ -54,9 +54,10 @@ void stream_adopt(struct stream *s, struct loop *loop, const struct sock_ops *op
                   const struct stream_tls *how);
 void stream_dial(struct stream *s, struct loop *loop, const struct sock_ops *ops, const struct addr *to,
                  const struct stream_tls *how);
-/* These two functions move an open stream to another event loop. Call stream_move_out() on the old loop. It
- * returns false in the same cases as sock_release(), such as during a send. Then call stream_move_in() and
- * stream_resume_reading() on the new loop. If the stream has no TLS, ops->open() is called again. */
+/* stream_move_out() and stream_move_in() move an open stream to another event loop. Call stream_move_out() on
+ * the old loop. It sets *ticket to a number that identifies the connection, or returns false if the stream
+ * can't move now, such as during a send. Then call stream_move_in() with that ticket, and
+ * stream_resume_reading(), on the new loop. If the stream has no TLS, ops->open() is called again. */
 bool stream_move_out(struct stream *s, int *ticket);
 void stream_move_in(struct stream *s, struct loop *loop, int ticket, struct stream_buffers *buffers);
 void stream_send(struct stream *s, struct out *out);

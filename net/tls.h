@@ -64,7 +64,8 @@ enum tls_result {
 void tls_receive(struct tls *t, struct slice in);
 /* Returns how many bytes at the end of the input of tls_receive() haven't been consumed yet. */
 size_t tls_unread_bytes(const struct tls *t);
-/* Declares that the input that was passed to tls_receive() is no longer valid. */
+/* Makes the connection forget the buffer that was passed to tls_receive(), so that the caller may reuse that
+ * buffer. */
 void tls_receive_end(struct tls *t);
 enum tls_result tls_handshake(struct tls *t);
 enum tls_result tls_read(struct tls *t, struct slice to, size_t *got);

@@ -117,7 +117,8 @@ struct record_iter {
 void record_iter_open(struct record_iter *it, struct heap *h, struct codec_cache *cache,
                       const struct batch_view *v, size_t record_max);
 /* Reads the batch's next record. Returns E_EOF after the last record. The errors are E_INVALID_RECORD,
- * E_CORRUPT_MESSAGE, and E_TOO_SLOW if decompressing exceeds the limits of codec_short_begin(). */
+ * E_CORRUPT_MESSAGE, and E_TOO_SLOW if decompressing would block the event loop for too long (see
+ * codec_short_begin()). */
 enum err record_next(struct record_iter *it, struct record *r);
 void record_iter_close(struct record_iter *it);
 /* Parses the first record header in *rest, and advances *rest past it. Returns false if no header is left. If
@@ -137,8 +138,8 @@ struct schema_ids {
 struct batch_rules {
     int16_t produce_version;
     bool compacted; /* the topic is compacted, so each record needs a key */
-    /* True for an internal topic. Its batches have a lower size limit, because a coordinator loads a whole
-     * batch in one step. */
+    /* True for an internal topic, such as __consumer_offsets. Such a topic has a lower limit on a batch's
+     * decompressed size, because a coordinator loads a whole batch without a pause. */
     bool internal;
     bool append_time; /* the topic has message.timestamp.type=LogAppendTime */
     bool recompress;  /* the topic's compression.type isn't `producer` */

@@ -6,7 +6,8 @@
 #define EVENT_PARTITION "partition" /* partitions get other leaders, or their ISRs change */
 #define EVENT_BALANCER  "balancer"
 #define EVENT_CHANGE    "change" /* a user changes topics, settings, ACLs, quotas, passwords or replicas */
-#define EVENT_GROUP     "group"  /* a group rebalances, or loses records */
+/* A group rebalances, or records are deleted before a group has committed them. */
+#define EVENT_GROUP     "group"
 #define EVENT_CLIENT    "client" /* a client exceeds a quota, or fetches records that were deleted */
 /* Any other warning or error in a node's log. For some problems, also the message that the problem has
  * ended. */
@@ -14,4 +15,5 @@
 #define EVENT_KINDS                                                                                          \
     EVENT_NODE, EVENT_PARTITION, EVENT_BALANCER, EVENT_CHANGE, EVENT_GROUP, EVENT_CLIENT, EVENT_PROBLEM
 
-enum { EVENT_NAMES_MAX = 10 }; /* the most names that one event lists */
+/* The most names, such as those of partitions, that one event of a node's history lists. */
+enum { EVENT_NAMES_MAX = 10 };

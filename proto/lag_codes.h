@@ -8,12 +8,12 @@
 #define LAG_STUCK_PARTITION  "stuck-partition"
 #define LAG_TOO_SLOW         "too-slow"
 #define LAG_UNDECIDED        "undecided"
-/* The group coordinator can't see the next two causes, so the command-line tool finds them by asking the
- * partitions' leaders. */
+/* The group coordinator can't see that a group lags because of a quota (LAG_QUOTA) or a missing ACL
+ * (LAG_NOT_AUTHORIZED). So the command-line tool finds these causes by asking the partitions' leaders. */
 #define LAG_QUOTA            "quota"
 #define LAG_NOT_AUTHORIZED   "not-authorized"
 
-/* In a NodeStatus response, a TroubledGroup's RetentionUsed says how much of the retention the group's lag
- * has used up, in thousandths. This special value means that retention has already deleted records that the
- * group hadn't read. */
+/* A special value of the field RetentionUsed in a NodeStatus response. That field says how near a lagging
+ * group's oldest unread record is to being deleted by retention, in thousandths. This value means that
+ * retention has already deleted records that the group hadn't read. */
 enum { RETENTION_EXCEEDED = 1001 };

@@ -6,7 +6,8 @@
 
 enum owned_kind { OWNED_GROUPS, OWNED_TRANSACTIONAL_IDS, OWNED_TOPICS, OWNED_SETTINGS, OWNED_KINDS };
 
-/* Special values that can stand in place of the time at which an item was last used. */
+/* Special values for the time at which a group, a transactional id or another item of a user was last
+ * used. */
 #define OWNED_IN_USE      INT64_MAX /* the item has members or an open transaction right now */
 #define OWNED_USE_UNKNOWN INT64_C(-1)
 

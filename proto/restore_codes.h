@@ -7,10 +7,11 @@
 #define SETTING_RESTORE_PROGRESS "restore.progress"
 #define SETTING_DEAD_LETTERS     "errors.deadletterqueue.topic.name"
 
-/* A restore sets this bit in the producer id of each restored batch. No cluster hands out an id with this
- * bit, so no live producer inherits the state of a restored producer. Restoring a backup of a restored
- * cluster may give two old producers the same id. That is harmless, because the first restore has ended all
- * transactions of the older producer. */
+/* A restore from a backup sets this bit in the producer id of each restored batch. No cluster hands out an id
+ * with this bit, so a live producer never has the same id as a restored producer. If a restored cluster is
+ * backed up and restored again, a producer from before the first restore and a later producer may end up with
+ * the same id. That is harmless, because the first restore has ended all transactions of the older
+ * producer. */
 #define RESTORED_PRODUCER (INT64_C(1) << 62)
 
 enum restore_action { RESTORE_DESCRIBE, RESTORE_CREATE, RESTORE_OPEN, RESTORE_CLOSE, RESTORE_MARK_DAMAGED };
@@ -30,7 +31,8 @@ enum restore_stage {
 enum {
     RESTORE_ITEMS_MAX = 200,         /* the most items in each list of a RestoreMetadata request */
     RESTORE_PARTITIONS_MAX = 100000, /* the most partitions that one RestoreMetadata request creates */
-    /* The most bytes in the field Point of a RestoreMetadata request, which names the restore point. */
+    /* The most bytes in the field Point of a RestoreMetadata request. That field names the restore point,
+     * which is the backed-up state that is being restored. */
     RESTORE_POINT_MAX = 500,
     /* The most batches for one partition in a RestoreRecords request. Further batches are ignored. */
     RESTORE_BATCHES_MAX = 4096

@@ -17,7 +17,7 @@ enum scrub_action {
 };
 
 enum scrub_outcome {
-    /* The first four outcomes each describe a range of damaged offsets. */
+    /* The outcomes from SCRUB_REPAIRED to SCRUB_LOST each come with a range of damaged offsets. */
     SCRUB_REPAIRED,
     SCRUB_REPAIRING,
     /* The repair waits, because an attempt has failed or another replica couldn't be asked. */

@@ -155,9 +155,9 @@ enum err proto_decode_prefix(const struct proto_type *t, int version, struct sli
  * could store two names that Kafka reads as the same name, or a name that is too long for Kafka. Returns
  * E_MALFORMED if the result has more than 32767 bytes, and E_NOMEM if the arena's limit is reached. */
 enum err proto_repair_string(struct arena *a, struct slice *s);
-/* Like proto_decode_prefix(), but for data that a client has sent. The message may have at most `elements`
- * elements, counted as for proto_request.elements_max. Unless `a` is NULL, invalid UTF-8 is replaced in all
- * strings. */
+/* Decodes a message like proto_decode_prefix(), but with the limits for data that a client has sent. The
+ * message may have at most `elements` elements, such as array entries and tagged fields (see
+ * proto_request.elements_max). Unless `a` is NULL, invalid UTF-8 is replaced in all strings. */
 enum err proto_decode_from_client(const struct proto_type *t, int version, struct slice in, struct arena *a,
                                   int64_t elements, void *msg, size_t *used);
 
@@ -198,7 +198,8 @@ struct proto_cuts {
     struct arena *arena;
     struct proto_cut *v;
     int n, capacity;
-    size_t len; /* total bytes of all cuts */
+    /* The total bytes of all parts that the encoder has left out of its output, for the caller to send. */
+    size_t len;
     size_t elements;
     /* A limit on the output's size, or 0 for no limit. Encoding fails if a string or a bytes field would make
      * the output longer. */
@@ -253,9 +254,9 @@ enum err proto_request_header(struct slice frame, struct proto_request *out);
  * clients send such bytes. */
 enum err proto_request_body(const struct proto_request *r, struct arena *a, void *msg);
 
-/* These two functions append a whole request or response to *out: the length prefix, the header and the body.
- * The length also counts the parts that the encoder leaves for the caller to send (`cuts`). The errors are
- * those of proto_encode(). */
+/* proto_request_frame() appends a whole request to *out, and proto_response_frame() a whole response: the
+ * length prefix, the header and the body. The length also counts the parts, such as large records, that the
+ * encoder leaves for the caller to send (`cuts`). The errors are those of proto_encode(). */
 enum err proto_request_frame(const struct proto_api *api, int version, int32_t correlation_id,
                              struct slice client_id, const void *msg, struct bytes *out,
                              struct proto_cuts *cuts);

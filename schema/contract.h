@@ -35,8 +35,8 @@ struct contract {
     const char *flaw;
 };
 
-/* Builds a contract from the JSON values of "metadata" and "ruleSet". Either argument may be NULL, or JSON's
- * null. */
+/* Builds a data contract (a schema's metadata and rule set) from the JSON values of "metadata" and "ruleSet".
+ * Either argument may be NULL, or JSON's null. */
 struct contract contract_read(struct arena *a, const struct doc *metadata, const struct doc *rules);
 /* Parses a contract from text. `text` has the members of a JSON object, without the enclosing braces, and may
  * be empty. */
@@ -60,6 +60,6 @@ struct slice contract_property(const struct contract *c, struct slice name);
 int32_t contract_number(const struct contract *c);
 struct contract contract_with_number(struct arena *a, const struct contract *c, int32_t number);
 
-/* A schema's GUID is a hash over the schema and its contract. This appends the contract's part of the hashed
- * bytes to `out`. */
+/* Appends to `out` the bytes that the schema's metadata and rule set (`c`) contribute to the schema's GUID.
+ * The GUID is a hash over the schema and these bytes. */
 void contract_add_guid_bytes(const struct contract *c, struct bytes *out);

@@ -89,9 +89,10 @@ extern const struct schema_format avro_format, protobuf_format, json_schema_form
 /* Returns the format's name as in the REST API: AVRO, PROTOBUF or JSON. */
 const char *schema_type_name(enum schema_type type);
 bool schema_type_by_name(struct slice name, enum schema_type *out);
-/* schema_parse() and schema_can_read() call the format's parse() and can_read(). They also check that the
- * text isn't too large, that all involved schemas have the same format, and that the work has exceeded no
- * limit. */
+/* schema_parse() parses a schema of this format. schema_can_read() returns true if a consumer with the schema
+ * `reader` can read records that were written with the schema `writer`. Both call the format's own function.
+ * They also check that the text isn't too large, that all involved schemas have the same format, and that no
+ * limit of the budget `w` was exceeded. */
 const struct schema *schema_parse(struct schema_work *w, enum schema_type type,
                                   const struct schema_source *source);
 bool schema_can_read(struct schema_work *w, const struct schema *reader, const struct schema *writer);

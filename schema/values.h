@@ -6,8 +6,8 @@
 #pragma once
 #include "schema/work.h"
 
-/* The steps that the caller should charge to its work (work.h) for converting one floating-point number, or
- * one time. */
+/* The cost of converting one floating-point number, and of converting one time, in steps (units of CPU time).
+ * The caller should charge that cost to its budget with schema_step() (work.h). */
 enum { VALUE_REAL_STEPS = 20, VALUE_TIME_STEPS = 8 };
 
 enum real_width { REAL_FLOAT, REAL_DOUBLE };
@@ -35,7 +35,7 @@ bool value_add_time(struct bytes *out, struct value_time time, enum time_form fo
 bool value_read_time(const struct doc *d, enum time_form form, struct value_time *out);
 
 /* Appends the decimal number unscaled / 10^scale, where `unscaled` is a big-endian integer in two's
- * complement. This function and value_read_decimal() charge their cost to the work by themselves. */
+ * complement. This function and value_read_decimal() charge their cost to the budget `w` by themselves. */
 bool value_add_decimal(struct schema_work *w, struct bytes *out, struct slice unscaled, int32_t scale);
 struct value_decimal {
     /* The digits as a big-endian integer in as few bytes as possible, allocated from the arena. */

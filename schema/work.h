@@ -15,7 +15,8 @@
 enum {
     SCHEMA_TEXT_MAX = 1 << 20,
     SCHEMA_DEPTH_MAX = 200,
-    /* The most steps of one piece of work. A step stands for at most about 100 ns. */
+    /* The time budget of one operation on schemas, such as parsing a schema, in steps. A step stands for at
+     * most about 100 ns. */
     SCHEMA_STEPS_MAX = 10000000,
     SCHEMA_BYTES_MAX = 32 << 20,
     SCHEMA_PROBLEMS_MAX = 10,
@@ -36,20 +37,24 @@ struct schema_work {
     VECTOR(const char *) problems;
 };
 
-/* Returns a new piece of work with the default limits (SCHEMA_STEPS_MAX and SCHEMA_BYTES_MAX). */
+/* Returns the budget for a new operation on schemas, with the default limits on time and memory
+ * (SCHEMA_STEPS_MAX and SCHEMA_BYTES_MAX). */
 struct schema_work schema_work_begin(struct arena *arena, uint64_t seed);
-/* Charges `steps` to the work's budget. Returns false if a limit is exceeded. */
+/* Charges `steps` units of CPU time to the operation's budget `w`. Returns false if a limit of that budget is
+ * exceeded. */
 bool schema_step(struct schema_work *w, int64_t steps);
-/* Call this before each recursion. It charges one step, and counts one more level of depth. Returns false if
- * a limit is exceeded. Call schema_leave() only if it has returned true. */
+/* Counts one more level of recursion, and charges one step of time to the operation's budget `w`. Returns
+ * false if a limit of that budget is exceeded. Call this before each recursive call, and call schema_leave()
+ * afterwards only if this has returned true. */
 bool schema_enter(struct schema_work *w);
 void schema_leave(struct schema_work *w);
-/* Adds an error message to the work, unless the work already has SCHEMA_PROBLEMS_MAX messages. Always returns
- * false. */
+/* Adds an error message for the user to w->problems, unless that list already has SCHEMA_PROBLEMS_MAX
+ * messages. Always returns false. */
 bool schema_fail(struct schema_work *w, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-/* Returns why the work has failed: the exceeded limit, or else all error messages joined into one text. */
+/* Returns why the operation on a schema has failed: the exceeded limit, or else all error messages joined
+ * into one text. */
 const char *schema_why(struct schema_work *w);
 
-/* Parses JSON within the limits of the work. A string may contain a NUL. Returns NULL after an error, which
- * schema_why() then describes. */
+/* Parses JSON within the limits on time, memory and depth in `w`. A string may contain a NUL. Returns NULL
+ * after an error, which schema_why() then describes. */
 const struct doc *schema_parse_json(struct schema_work *w, struct slice text);

@@ -34,9 +34,9 @@ void codec_cache_drop(struct codec_cache *c);
 struct loop;
 void codec_short_begin(struct codec_cache *c, struct loop *loop, size_t bytes);
 void codec_short_end(struct codec_cache *c);
-/* Call codec_spend() before you parse uncompressed bytes, and codec_spend_compressing() before you compress.
- * Both count that work against the limits that codec_short_begin() has set, and return E_TOO_SLOW if the work
- * would exceed them. */
+/* codec_spend() and codec_spend_compressing() count work against the limits that codec_short_begin() has set
+ * to keep an event loop from blocking. Both return E_TOO_SLOW if the work would exceed those limits. Call
+ * codec_spend() before you parse uncompressed bytes, and codec_spend_compressing() before you compress. */
 enum err codec_spend(struct codec_cache *c, size_t bytes);
 enum err codec_spend_compressing(struct codec_cache *c, enum codec codec, int level, size_t bytes);
 /* Returns how many bytes this cache has decompressed, or counted for codec_spend(), so far. */
@@ -58,7 +58,8 @@ enum err codec_read(struct codec_stream *s, void *to, size_t len, size_t *got);
 /* Sets *out to the next piece of decompressed bytes, or to an empty slice at the end of the stream. The piece
  * is valid until the next call. This is cheaper than codec_read(). */
 enum err codec_next(struct codec_stream *s, struct slice *out);
-/* Call this at the end of a stream. Returns false if the compressed data had something that only Java clients
- * accept, such as a second gzip member or a wrong lz4 checksum. */
+/* Returns true if every Kafka client can decompress this stream's input. Returns false if the input had
+ * something that only Java clients accept, such as a second gzip member or a wrong lz4 checksum. Call this
+ * after reading the stream to its end. */
 bool codec_is_portable(const struct codec_stream *s);
 void codec_close(struct codec_stream *s);

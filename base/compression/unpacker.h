@@ -20,7 +20,8 @@ struct unpack_job;
 typedef void (*unpack_fn)(struct unpack_job *job, struct codec_cache *codecs);
 
 struct unpack_job {
-    /* The client's user, as a hash from request_user_hash(). 0 if the job is for the node itself. */
+    /* The user whose request has caused the job, as a hash from request_user_hash(). Users take turns in the
+     * queue. 0 if the job is the broker's own work. */
     uint64_t user;
 
     struct pool_job pooled;
@@ -39,9 +40,11 @@ void unpacker_call(struct loop *here, struct unpacker *u, struct unpack_job *job
 /* Returns the nanoseconds that the job has taken so far. Call it only inside the job's `work`. */
 int64_t unpack_job_spent(const struct unpack_job *job);
 
-/* Adds `bytes` to the memory that is held by results of jobs which wait to be written. Pass a negative number
- * when a result is freed. No new job begins while that memory is over its limit. So count a result only if it
- * can be freed without running another job, or the queue could deadlock. Any loop may call this. */
+/* Counts the memory of finished jobs' results, such as recompressed batches that wait for their append. Pass
+ * the result's `bytes` when it is produced, and the negative number when it is freed. No new job begins while
+ * this memory is over its limit. So count a result only if it can be freed without running another job, or
+ * the queue could deadlock. Any event loop may call this. */
 void unpacker_count_results(struct unpacker *u, int64_t bytes);
-/* Returns true if the memory that unpacker_count_results() has counted is below its limit. */
+/* Returns true if the results of finished jobs, as counted by unpacker_count_results(), take less memory than
+ * their limit. */
 bool unpacker_has_capacity(const struct unpacker *u);

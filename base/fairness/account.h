@@ -26,7 +26,9 @@ enum account_kind {
     ACCOUNT_SHARE_FETCHES,
     ACCOUNT_METADATA,
     ACCOUNT_SCHEMAS,
-    ACCOUNT_GROUP_LIST, /* bytes that the user's groups take in a request that lists all of them */
+    /* The memory that the user's groups would take in a request that lists all groups, such as ListGroups. It
+     * is limited so that the list still fits into one response. */
+    ACCOUNT_GROUP_LIST,
     ACCOUNT_TRANSACTION_LIST,
     ACCOUNT_CONNECTIONS,
     ACCOUNT_FILES,     /* files that the user's Fetch requests keep open */
@@ -55,8 +57,8 @@ size_t accounts_used(const struct accounts *all, enum account_kind kind);
  * under the node's lock, so it may only read and copy. */
 void accounts_each(struct accounts *all, void (*visit)(const struct account *a, void *arg), void *arg);
 
-/* Returns a new reference to the user's account. A null `user` gives the common account, which belongs to no
- * user. */
+/* Returns a new reference to the user's account, which counts the memory and other resources that the user
+ * holds on this node. A null `user` gives the common account, which belongs to no user. */
 struct account *account_open(struct accounts *all, struct slice user);
 struct account *account_ref(struct account *a);
 /* Releases a reference to the account. `a` may be NULL. */
@@ -65,19 +67,21 @@ void account_unref(struct account *a);
  * user. */
 struct slice account_user(const struct account *a);
 void account_set_super(struct account *a, bool is_super);
-/* Returns the rank with which growth.h limits this account. Every account has the rank USER_SOLE until the
- * node has seen a user who has logged in. From then on an account is USER_ORDINARY or USER_SUPER, and the
- * common account (the node's own) is USER_SUPER. */
+/* Returns the account's rank, which selects the rules by which growth.h limits the account's memory. Every
+ * account has the rank USER_SOLE, as if there were only one user, until the node has seen a user who has
+ * logged in. From then on an account is USER_ORDINARY or USER_SUPER, and the common account (the node's own)
+ * is USER_SUPER. */
 enum user_rank account_rank(const struct account *a);
 
 /* Adds `amount` to the account's count of this kind. A negative amount undoes an earlier charge. */
 void account_charge(struct account *a, enum account_kind kind, int64_t amount);
 size_t account_used(const struct account *a, enum account_kind kind);
 struct growth_user account_growth_user(const struct account *a, enum account_kind kind);
-/* Returns the total use to pass to growth_fits() when the account `a` wants to grow. Usually that is `used`,
- * the bytes of all users. But after a failover, one other user may hold more than growth.h would have let it
- * take, which is about 9/10 of the limit `max`. That user then counts as holding only 3/4 of `max`, so that
- * the remaining users can still grow. Use this only for kinds that are counted in bytes. */
+/* Returns how many bytes all users together count as holding when the account `a` asks for more memory. Pass
+ * the result to growth_fits(). Usually the result is `used`, the real total. But after a failover, one other
+ * user may hold more than growth.h would have let that user take, which is about 9/10 of the limit `max`.
+ * That user then counts as holding only 3/4 of `max`, so that the remaining users can still grow. Use this
+ * only for kinds that are counted in bytes. */
 size_t account_effective_use(const struct account *a, enum account_kind kind, size_t used, size_t max);
 /* Charges all present and future allocations of the child heap `part` to the account `a`. An account that was
  * charged for this heap before is no longer charged. No other thread may use the heap during the call. */

@@ -24,8 +24,8 @@
 #include <stddef.h>
 
 enum user_rank {
-    /* No client logs in, so there is only one user. All used memory counts as that user's, and the rules that
-     * share memory among users (4 and 5) don't apply. */
+    /* No client logs in, so there is only one user. All used memory counts as that user's, and no memory is
+     * kept free for other users or for super users (rules 4 and 5 above). */
     USER_SOLE,
     USER_ORDINARY,
     USER_SUPER
@@ -39,8 +39,8 @@ struct growth_user {
 
 struct growth {
     size_t bytes; /* an estimate of the bytes that the request would add */
-    /* The size that the growing item, such as a group, would have after the request. 0 if the size of the
-     * single item isn't to be limited (rule 3). */
+    /* The size that the growing item, such as a group, would have after the request. One item may take at
+     * most a quarter of the limit (rule 3 above). 0 to skip that check. */
     size_t item_bytes;
     bool is_new; /* true if the request creates a group, a transactional id, or partitions */
     struct growth_user user;

@@ -18,6 +18,6 @@ struct io *io_uv_new(void);
 void io_uv_run(struct io *io);
 /* Writes the pending log lines, and frees `io`. Call it after all loops have stopped. */
 void io_uv_drop(struct io *io);
-/* Takes ownership of the connected socket `fd`, such as a socket to a child process. Returns a ticket, which
- * is the number to pass to sock_adopt(). */
+/* Takes ownership of the connected socket `fd`, such as a socket to a child process. Returns a "ticket": the
+ * number with which an event loop takes the socket over by sock_adopt(). */
 int io_uv_socket_ticket(struct io *io, int fd);

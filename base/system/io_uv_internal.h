@@ -55,7 +55,8 @@ struct io {
     pthread_mutex_t pool_lock; /* the mutex behind io_lock() */
     pthread_mutex_t lock;      /* protects the fields below */
     struct list loops;
-    /* Assigns the serving loops to threads. NULL until the first serving loop starts. */
+    /* Assigns the serving loops (the event loops that serve clients) to threads. NULL until the first serving
+     * loop starts. */
     struct scheduler *scheduler;
     int running;
     struct loop *stop_loop;
@@ -105,11 +106,14 @@ struct loop {
     struct list timers[TIMER_LISTS];
     uint32_t timers_used; /* bit i is set if timers[i] may have a timer */
 
-    /* Keeps the following fields, which other threads write, in a separate cache line. */
+    /* Padding that puts `mail` and the fields after it into a separate cache line, because other threads
+     * write those fields. */
     char padding[64];
     /* The top of the stack of posted messages, or 0 if there is no message, combined with the bit ASLEEP. */
     _Atomic uintptr_t mail;
-    _Atomic uint32_t woken; /* A DISK loop sleeps by waiting on this word, as on a futex. */
+    /* An event loop of the kind DISK, which has no sockets to poll, sleeps by waiting on this word, as on a
+     * futex. */
+    _Atomic uint32_t woken;
     /* A loop that sleeps in libuv polls this descriptor, so that other threads can wake the loop. */
     struct system_wakeup wakeup;
     struct scheduled scheduled;
@@ -123,7 +127,8 @@ struct loop {
     bool stopping;
     struct msg *stopped;
 
-    /* The remaining fields are for sockets, so DISK loops don't use them. */
+    /* The remaining fields are for sockets, so the loops of the kind DISK, which own no sockets, don't use
+     * them. */
     uv_loop_t uv;
     bool is_wakeable; /* true if the loop sleeps in libuv, and so uses wake_poll and wake_timer */
     uv_poll_t wake_poll;
@@ -139,7 +144,9 @@ struct loop {
     struct list ending; /* connections whose closing the loop has yet to finish */
     struct timer watch; /* A timer that checks for dead peers. It is set while a connection can't send. */
     bool watching;
-    int64_t quiet_until; /* Limits the rate of log lines: no refused connection is logged before this time. */
+    /* Limits the rate of log lines: before this time, the loop writes no further line about a refused
+     * connection. */
+    int64_t quiet_until;
 };
 
 struct file {
@@ -162,17 +169,17 @@ int64_t clock_ns(void); /* Returns the monotonic clock in nanoseconds. */
 /* Marks the loop as awake, so that senders of messages no longer wake the loop's thread. */
 void loop_mark_awake(struct loop *loop);
 void step_begin(struct loop *loop);
-/* Ends the timing of one callback, and starts the timing of the next callback. If the callback was slow, its
- * address `what` is logged. */
+/* Ends the timing of the callback that the event loop has just run (a "step"), and starts the timing of the
+ * next callback. If the callback was slow, its address `what` is logged. */
 void step_end(struct loop *loop, const void *what);
 
 /* Returns the loop that this thread is running, or NULL if the thread runs no loop. */
 struct loop *loop_current(void);
 
 void *loop_thread_main(void *loop); /* The main function of a thread that runs only this one loop. */
-/* loop_run_shared_turn() runs one turn of a serving loop on this thread, without waiting for events. It
- * returns the time until which the loop may sleep, 0 if the loop has more work, or LOOP_ENDED if the loop has
- * stopped. */
+/* loop_run_shared_turn() runs one turn of a serving loop on this thread: it handles the loop's pending events
+ * once, without waiting for more. It returns the time until which the loop may sleep, 0 if the loop has more
+ * work, or LOOP_ENDED if the loop has stopped. */
 enum { LOOP_ENDED = -1 };
 int64_t loop_run_shared_turn(struct loop *loop, int64_t now);
 
@@ -201,7 +208,7 @@ void log_writer_init(struct io *io);
 void log_writer_end(struct io *io);
 
 enum err err_of_errno(int error);
-/* Fails an assertion if it is called on a NET loop, which must never wait for a disk. */
+/* Fails an assertion if it is called on an event loop of the kind NET, which must never wait for a disk. */
 void assert_may_block(void);
 /* Reads like pread(), but *got is less than `len` only at the end of the file. */
 enum err descriptor_read(int fd, int64_t at, void *to, size_t len, size_t *got);
@@ -210,6 +217,8 @@ enum err descriptor_read(int fd, int64_t at, void *to, size_t len, size_t *got);
 void write_backs_init(struct io *io);
 void write_backs_drop(struct io *io);
 enum err write_back_range(struct io *io, int fd, int64_t at, int64_t len);
-/* Call this after a sync of `fd` has succeeded. Returns E_IO if an earlier write of the file's dirty pages
- * has failed, because the kernel doesn't report that failure again to the sync. */
+/* Checks whether a successful sync of `fd` can be trusted. Returns E_IO if an earlier write-back of the file
+ * (a write of its dirty pages without a sync) has failed, because the kernel doesn't report that failure
+ * again to the sync. Waits for the file's write-backs that are still running. Call this after the sync has
+ * succeeded. */
 enum err write_backs_check(struct io *io, int fd);

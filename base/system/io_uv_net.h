@@ -5,19 +5,19 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
-/* Use poll_set() and poll_close() in place of uv_poll_start() and uv_close(). libuv completes both operations
- * only in its next run, and a serving loop runs libuv only when it knows of a reason. These wrappers give the
- * loop that reason. */
+/* poll_set() and poll_close() wrap libuv's uv_poll_start() and uv_close(), and must be used in their place.
+ * libuv completes both operations only when it next runs, and a serving loop skips libuv unless the loop
+ * knows that libuv has work. So the wrappers also make the event loop run libuv. */
 void poll_set(uv_poll_t *poll, int events, uv_poll_cb on_event); /* If `events` is 0, polling stops. */
 void poll_close(uv_poll_t *poll, uv_close_cb on_closed);
 
 socklen_t addr_to_native(const struct addr *a, struct sockaddr_storage *to);
-/* Registers a connection that no loop owns, and returns its ticket, which is the number for sock_adopt().
- * `from` is the listener that accepted the connection, or NULL if the connection moves from one loop to
- * another. */
+/* Registers a connection that no event loop owns, and returns the connection's "ticket": the number with
+ * which a loop takes the connection over by sock_adopt(). `from` is the listener that accepted the
+ * connection, or NULL if the connection moves from one loop to another. */
 int ticket_add(struct io *io, const struct listener *from, int fd);
-/* Removes the ticket with this number, and returns the descriptor of its connection. Returns -1 if the
- * connection was closed together with its listener. */
+/* Removes the connection that ticket_add() has registered under this number, and returns the connection's
+ * descriptor. Returns -1 if the connection was closed together with its listener. */
 int ticket_take(struct io *io, int number);
 /* Logs that a connection was refused because of `error`. Logs at most once a second, because clients may
  * retry at once. */

@@ -17,8 +17,9 @@ int cores_read(void);
 ssize_t random_read(void *to, size_t len);
 size_t offset_in_program(const void *code);
 void configure_malloc(void);
-/* Sets a timer that returns freed malloc memory to the kernel, for the thread that runs the loop at that
- * time. Call this on the loop. */
+/* Starts the loop's timer that periodically returns freed malloc memory to the kernel. Each time, the timer
+ * trims the memory of the thread that then runs the loop. Call this from a callback of `loop`. The POSIX
+ * variant does nothing. */
 void trim_arena_later(struct loop *loop);
 
 /* Prepares signals_wait() for the signals in `set`, which all threads must have blocked. Returns false, and
@@ -43,7 +44,8 @@ struct scheduler *scheduler_new(struct heap *heap);
 void scheduler_add(struct scheduler *s, struct loop *loop);
 /* The main function of a scheduler's thread. Start one such thread for each serving loop. */
 void *scheduler_thread_main(void *loop);
-/* Makes the scheduler run one turn of the loop. Any thread may call this. */
+/* Makes the scheduler run one turn of the serving loop, in which the loop handles its pending events once.
+ * Any thread may call this. */
 void scheduler_wake(struct scheduler *s, struct loop *loop);
 /* Makes the scheduler's threads end. Call this after all loops have ended. */
 void scheduler_end(struct scheduler *s);
@@ -60,12 +62,17 @@ void sync_descriptors(const int *fds, int n, enum err *errs);
 void range_start_writing(int fd, int64_t at, int64_t len);
 /* Writes the range's dirty pages to the disk, and waits. Returns false if the file may have lost pages. */
 bool range_write_and_wait(int fd, int64_t at, int64_t len);
-/* Marks the file as having had a failed write, so that the next process writes the file's cached pages again.
- * Call this as soon as the kernel has reported the error, because the next system call may hang until the
- * process is killed. */
+/* Marks the file, with an extended attribute, as having had a failed write to the disk. Linux keeps the pages
+ * that it couldn't write in the page cache, and counts them as clean. So after weir restarts, a sync of the
+ * file would succeed without writing those pages. The mark tells redo_failed_writes() to have the pages
+ * written again.
+ *
+ * Call this as soon as the kernel has reported the error, because any later system call may hang until the
+ * process is killed. The POSIX variant marks nothing. */
 void mark_failed_write(int fd);
-/* If mark_failed_write() has marked the file, makes the file's cached pages dirty, so that the kernel writes
- * them again. Call this right after opening a file for writing. */
+/* If mark_failed_write() has marked the file as having had a failed write, makes the file's cached pages
+ * dirty, so that the kernel writes them again, and removes the mark. Call this right after opening a file for
+ * writing. The POSIX variant does nothing. */
 enum err redo_failed_writes(struct file *f);
 /* Locks the whole file until this descriptor is closed. The lock also excludes other descriptors of this
  * process. Returns false, and sets errno, after an error. */

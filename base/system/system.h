@@ -48,8 +48,9 @@ const char *system_own_program(void);
 bool system_locate_own_program(char path[PATH_MAX]);
 /* Changes this process to the user and the group, and leaves all supplementary groups. */
 bool system_become_user(uid_t user, gid_t group);
-/* Call this in a child process, between fork() and exec(). On Linux, the kernel then kills the child when the
- * parent's thread ends. The POSIX variant can't provide that. */
+/* Asks the kernel to kill this process when the parent's thread that has started it ends. Call this in a
+ * child process, between fork() and exec(). Returns false after an error. The POSIX variant does nothing, and
+ * returns true. */
 bool system_die_with_parent(void);
 
 /* The state for waiting until another process ends. That process needn't be a child of this process. */
@@ -70,9 +71,10 @@ void system_watch_wait(const struct system_watch *w);
  * process holds a lock on the file MARK.running. */
 
 enum process_state { PROCESS_GONE, PROCESS_PAUSED, PROCESS_RUNS };
-/* Call this before starting a process, so that system_process_state() can later recognize the process by the
- * file path `mark`. The new process must inherit the descriptor *fd, and the caller then closes its own copy.
- * *fd is -1 if no descriptor is needed. Returns 0, or an errno value after an error. */
+/* Prepares the start of a process, so that system_process_state() can later recognize that process even if
+ * pids are reused. `mark` is the path of a file that belongs to that process alone, such as its settings
+ * file. The new process must inherit the descriptor *fd, and the caller then closes its own copy. *fd is -1
+ * if no descriptor is needed. Returns 0, or an errno value after an error. */
 int system_mark_process(const char *mark, int *fd);
 /* Records that the process with this identifying file (`mark`) was paused or resumed. Call this after sending
  * SIGSTOP or SIGCONT. The POSIX variant can't ask the kernel whether a process is paused, and knows only of
@@ -96,8 +98,8 @@ struct system_process *system_list_processes(struct arena *a);
  * The other process may run in a container. Returns "" if there is no such path, as for a relative path on
  * POSIX. */
 const char *system_path_in_process(struct arena *a, int pid, const char *path);
-/* Returns a path to the stderr of the process `pid`. This function and the next two work only on Linux, and
- * find nothing on POSIX. */
+/* Returns a path to the stderr of the process `pid`. This function, system_find_open_file() and
+ * system_process_listens() work only on Linux, and find nothing on POSIX. */
 const char *system_path_of_stderr(struct arena *a, int pid);
 /* Finds a file that the process `pid` has open and whose path ends in `suffix`. Returns that path without the
  * suffix, or NULL if there is no such file. */

@@ -36,8 +36,9 @@ struct parsed_time {
     bool has_zone;
 };
 
-/* These three functions parse a date, a time of day, and a date with a time. Each returns false unless the
- * whole text is valid. A year must have four digits, and a time of day can't have a time zone. */
+/* date_parse() parses a date into days since 1970, time_of_day_parse() a time of day, and timestamp_parse() a
+ * date with a time. Each returns false unless the whole text is valid. A year must have four digits, and a
+ * time of day can't have a time zone. */
 bool date_parse(struct slice text, enum time_syntax syntax, int64_t *days);
 bool time_of_day_parse(struct slice text, enum time_syntax syntax, struct parsed_time *out);
 bool timestamp_parse(struct slice text, enum time_syntax syntax, struct parsed_time *out);

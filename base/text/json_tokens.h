@@ -44,9 +44,10 @@ static inline const uint8_t *json_skip_word(const uint8_t *p, const uint8_t *end
     return (size_t)(end - p) >= word.len && memcmp(p, word.p, word.len) == 0 ? p + word.len : NULL;
 }
 
-/* Skips the plain ASCII characters of a string. Returns a pointer to the first quote, backslash, control
- * character or non-ASCII byte, or `end`. The first loop tests eight bytes at once: the first such byte is the
- * first byte that has its top bit set, either already or by one of the subtractions. */
+/* Skips the plain ASCII characters of a JSON string. Returns a pointer to the first quote, backslash, control
+ * character or non-ASCII byte, or `end` if there is none. For speed, the first loop tests eight bytes at
+ * once: its subtractions set the top bit of a quote, a backslash or a control character, and a non-ASCII byte
+ * has that bit already. */
 static inline const uint8_t *json_skip_plain_text(const uint8_t *p, const uint8_t *end)
 {
     const uint64_t each = 0x0101010101010101;
@@ -169,10 +170,10 @@ static inline const uint8_t *json_skip_value(const uint8_t *p, const uint8_t *en
     return *p == '{' || *p == '[' ? json_skip_container(p, end) : json_skip_scalar(p, end);
 }
 
-/* These two functions iterate over an object or array that ends with the bracket `closer`. json_find_first()
- * expects *p at the opening bracket, and json_find_next() expects *p just after an item. If another item
- * follows, they move *p to that item and return true. Otherwise they return false, and set *p past the
- * closing bracket, or to NULL if the JSON is invalid. */
+/* json_find_first() and json_find_next() iterate over a JSON object or array that ends with the bracket
+ * `closer`. json_find_first() expects *p at the opening bracket, and json_find_next() expects *p just after
+ * an item. If another item follows, they move *p to that item and return true. Otherwise they return false,
+ * and set *p past the closing bracket, or to NULL if the JSON is invalid. */
 static inline bool json_find_first(const uint8_t **p, const uint8_t *end, uint8_t closer)
 {
     *p = json_skip_space(*p + 1, end);

@@ -43,10 +43,11 @@ bool regex_find(struct regex_matcher *m, const struct regex *r, struct slice nam
  * expression has no such group. */
 struct slice regex_group(const struct regex_matcher *m, unsigned group);
 bool regex_group_has_matched(const struct regex_matcher *m, unsigned group);
-/* These two functions find all matches in a long text, which must be valid UTF-8. They are meant for the
- * tools. regex_scan_begin() gives the text a new budget of a few tenths of a second, whatever the matcher has
- * done before. regex_scan() returns true if there is a match at or after the byte offset `from`, which must
- * be the start of a character. It adds its cost, roughly in nanoseconds, to *work. */
+/* regex_scan_begin() and regex_scan() find all matches in a long text, which must be valid UTF-8. They are
+ * meant for the command-line tools. regex_scan_begin() sets the text, and allows a few tenths of a second for
+ * searching it, whatever the matcher has done before. regex_scan() returns true if there is a match at or
+ * after the byte offset `from`, which must be the start of a character. regex_scan() adds its cost, roughly
+ * in nanoseconds, to *work. */
 void regex_scan_begin(struct regex_matcher *m, const struct regex *r, struct slice text);
 bool regex_scan(struct regex_matcher *m, size_t from, size_t *work);
 /* Returns true if the matcher has exceeded its limit on work. Every match fails from then on, so the caller

@@ -25,7 +25,8 @@ enum err auto_topics_add(struct auto_topics *a, struct slice name);
  * defaults. */
 enum err auto_topics_add_configured(struct auto_topics *a,
                                     const struct CreateTopicsRequest_CreatableTopic *topic);
-/* Adds a coordinator's internal topic. The client needs no permission to create it. */
+/* Adds a coordinator's internal topic, such as __consumer_offsets, to the topics that auto_topics_create()
+ * will create. The client needs no permission to create that topic. */
 void auto_topics_add_internal(struct auto_topics *a, struct slice name);
 void auto_topics_create(struct auto_topics *a, void (*done)(struct request *r));
 /* Returns the reason why the controller has refused the first topic that it refused, and sets *topic to that

@@ -21,7 +21,7 @@ struct cluster_view {
 };
 
 void cluster_view_init(struct cluster_view *c, struct request *r);
-/* Returns NULL if no broker with that id is registered. */
+/* Returns the broker with this id, or NULL if no such broker is registered. */
 const struct node_view *cluster_node(const struct cluster_view *c, int32_t id);
 static inline bool node_alive(const struct node_view *n)
 {
@@ -35,8 +35,9 @@ int32_t cluster_controller(const struct cluster_view *c, struct request *r);
 /* A partition as clients see it: its leader and replicas, or the error that says why it has no leader. */
 struct partition_view {
     enum err err;
-    int32_t leader;      /* -1 if there is no leader that can be reached through this listener */
-    struct ids replicas; /* the ids lie in the metadata image or in the arena */
+    int32_t leader; /* -1 if there is no leader that can be reached through this listener */
+    /* The broker ids of the replicas. The array points into the cluster's metadata or into the arena. */
+    struct ids replicas;
     struct ids isr;
     struct ids offline;
 };
@@ -63,7 +64,7 @@ int32_t authorized_operations(const struct request *r, enum acl_resource type, s
  * returns false. */
 typedef void (*cluster_failed_fn)(struct request *r, enum err err);
 bool cluster_authorize_or_respond(struct request *r, enum acl_operation op, cluster_failed_fn failed);
-/* Calls cluster_authorize_or_respond(). If the client is authorized, has the controller decide the request
- * with `decide` (control.h). */
+/* Checks that the client may do `op` on the cluster. If so, passes the request to the controller, which
+ * decides it with `decide` (control.h). Otherwise `failed` fills in the error, and the response is sent. */
 void cluster_authorize_and_decide(struct request *r, enum acl_operation op, ctl_decide_fn decide,
                                   cluster_failed_fn failed);

@@ -6,7 +6,7 @@
 #include "broker/request/request.h"
 #include "metadata/topic_name.h"
 
-/* A topic that a request names, as found in the loop's metadata image, and whether the client may access the
+/* A topic that a request names, as found in the cluster's metadata, and whether the client may access the
  * topic. */
 struct named_topic {
     const struct image_topic *topic; /* NULL if the topic doesn't exist */
@@ -16,12 +16,13 @@ struct named_topic {
 /* Looks up the topic, and checks whether the client may do `op` on it. If `op` is OP_CLUSTER_ACTION, the
  * client needs either that right on the cluster, or DESCRIBE on the topic. */
 struct named_topic topic_resolve(const struct request *r, struct slice name, enum acl_operation op);
-/* Finds the partition item->id.index of the topic, and sets the item's topic id and the serving loop that
- * owns the partition. Returns E_OK, E_TOPIC_AUTHORIZATION_FAILED, E_UNKNOWN_TOPIC_OR_PARTITION or
- * E_NOT_LEADER_OR_FOLLOWER. */
+/* Checks that the client may access the topic `t`, that the topic has the partition item->id.index, and that
+ * this broker leads that partition. Sets the item's topic id, and the event loop that owns the partition.
+ * Returns E_OK, E_TOPIC_AUTHORIZATION_FAILED, E_UNKNOWN_TOPIC_OR_PARTITION or E_NOT_LEADER_OR_FOLLOWER. */
 enum err partition_resolve(const struct request *r, struct named_topic t, struct scatter_item *item);
-/* Like partition_resolve(), for a request that a follower may serve too. It doesn't check that this broker
- * has a replica; if the broker has none, the partition's loop refuses the request later. */
+/* Finds a partition like partition_resolve(), but for a request that a follower may serve too. So it doesn't
+ * check that this broker leads the partition, or even has a replica. If the broker has no replica, the
+ * partition's event loop refuses the request later. */
 enum err partition_resolve_replica(const struct request *r, struct named_topic t, struct scatter_item *item);
 /* Initializes a hash map with a random seed, so that a client can't choose keys that collide. */
 void request_map_init(const struct request *r, struct map *m);

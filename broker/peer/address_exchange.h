@@ -15,7 +15,9 @@
 #pragma once
 #include "broker/node/node.h"
 
-/* Returns NULL if this loop needs no exchange of addresses. */
+/* Starts asking the controllers regularly for the IP addresses at which they have seen other nodes. Returns
+ * NULL, and does nothing, unless `net` is the event loop for Raft and heartbeats, and the settings name
+ * another controller by a host name. */
 struct address_exchange *address_exchange_new(struct net_loop *net);
 void address_exchange_stop(struct address_exchange *x, struct msg *call);
 void address_exchange_drop(struct address_exchange *x);

@@ -34,7 +34,8 @@ struct channel;
 struct channel_options {
     struct loop *home;
     struct net_loop *net;
-    /* Brokers or controllers; selects the listener, and with it the certificates and the login. */
+    /* Whether the channel connects to brokers or to controllers. That selects the listener, and with it the
+     * certificates and the login. */
     enum dial_to to;
     int64_t timeout_ms; /* the timeout for calls that set none; it includes the connection setup */
     bool transient;     /* if true, the connections close whenever no call is in progress */
@@ -71,10 +72,11 @@ static inline struct target to_node_at(int32_t id, const char *address)
 }
 
 struct node_call {
-    /* filled by the caller */
+    /* The caller fills in the fields from here to `done`. */
     struct target to;
     int16_t api_key;
-    int16_t version_min; /* the highest version that both nodes support is used, if it is at least this */
+    /* The lowest acceptable API version. The call uses the highest version that both nodes support. */
+    int16_t version_min;
     /* If true, a node that runs Kafka doesn't get the request, and the call fails with
      * E_UNSUPPORTED_VERSION. */
     bool only_to_weir;
@@ -86,7 +88,8 @@ struct node_call {
     int64_t timeout_ms; /* 0 for the channel's timeout */
     /* Bytes by which the response may exceed the usual size limit (net/client/client.h). */
     size_t response_more, records_max;
-    /* Memory for the response's frame, which is used on the loop `net`; may be NULL. */
+    /* An optional buffer that receives the response's raw bytes in place of the arena. The buffer is used on
+     * the event loop that has the connection (channel_options.net). */
     struct response_buffer *buffer;
     /* Optional hooks, which run on the connection's loop (`net`), for work that must not wait for the
      * caller's loop (`home`) or slow it down. prepare() runs before the request is encoded, and may change
@@ -95,9 +98,9 @@ struct node_call {
     enum err (*prepare)(struct node_call *call);
     void (*inspect)(struct node_call *call);
     void (*done)(struct node_call *call);
-    /* the result */
+    /* The fields from here to `version` have the result when `done` runs. */
     enum err err;
-    void *out; /* NULL if no response came */
+    void *out; /* The decoded response, or NULL if no response came. */
     int16_t version;
     /* private */
     struct channel *channel;
@@ -110,29 +113,33 @@ struct node_call {
  * nodes. */
 struct channel *channel_new(const struct channel_options *options, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* Creates the usual channel to brokers: it is called on the loop `net`, which also has its connections, and
- * its timeout is request.timeout.ms. `purpose` becomes a part of the client id. */
+/* Creates the usual channel for requests to other brokers. The channel is used on the event loop `net`, which
+ * also has the channel's connections. The timeout is request.timeout.ms. `purpose` becomes a part of the
+ * client id. */
 struct channel *channel_to_brokers(struct net_loop *net, const char *purpose);
 void channel_send(struct channel *ch, struct node_call *call);
 /* Closes the channel's connection to a node, and so ends the calls on that connection. */
 void channel_cancel(struct channel *ch, int32_t node);
 /* Returns the bytes of all responses from that node so far, which shows whether a long response makes
- * progress. Allowed only if the channel's `home` and `net` are the same loop. */
+ * progress. Call this only if the channel is used on the same event loop that has its connections
+ * (channel_options.home and .net). */
 uint64_t channel_bytes_received(const struct channel *ch, int32_t node);
-/* Ends all calls and frees the channel, which must not be used from now on. Completes `call` after the last
- * call's `done` has run; the loop `net` must run until then. `ch` may be NULL. */
+/* Ends all pending requests and frees the channel, which must not be used from now on. Completes the
+ * asynchronous call `call` after the last request's `done` has run. The event loop that has the connections
+ * must run until then. `ch` may be NULL. */
 void channel_stop(struct channel *ch, struct msg *call);
 
-/* Closes the loop's connections to a broker, in all channels. Call it on that loop when the broker is fenced
- * or has restarted. A machine that vanishes closes no connections, so calls to that broker would otherwise
- * wait for their timeouts, even after the broker is back. */
+/* Closes all connections that this event loop has to a broker, in all channels. Call it on that loop when the
+ * broker is fenced or has restarted. A machine that vanishes closes no connections, so calls to that broker
+ * would otherwise wait for their timeouts, even after the broker is back. */
 void channels_disconnect_broker(struct serving_loop *loop, int32_t broker);
 
 /* Returns the API versions of the node that has responded to the call.
  *
- * This function and the next two may be called in a call's inspect(), or in its done() if the channel's
- * `home` and `net` are the same loop. Their results are valid only during that callback. This function and
- * node_call_disconnect() need a response that came from another node. */
+ * This function, node_call_disconnect() and node_call_error_text() may be called in a call's inspect(). They
+ * may also be called in the call's done(), if the channel's `home` and `net` are the same event loop. Their
+ * results are valid only during that callback. This function and node_call_disconnect() need a response that
+ * came from another node. */
 const struct ApiVersionsResponse *node_call_versions(const struct node_call *call);
 /* Closes the call's connection, so that the next call looks up the host name again. Use it if a call by
  * address has reached the wrong node. */

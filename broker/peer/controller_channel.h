@@ -31,23 +31,26 @@ enum {
 struct controller_channel;
 
 struct controller_call {
-    /* filled by the caller */
+    /* The caller fills in the fields from here to `arg`. */
     uint64_t user; /* the user for whom the call is made, which selects the connection (user_channels.h) */
     int16_t api_key;
     const void *in;
-    struct arena *arena; /* must have no limit */
+    struct arena *arena; /* The memory for the response. The arena must have no limit. */
     int64_t timeout_ms;
     size_t response_more; /* bytes by which the response may exceed the usual size limit */
     /* Fills the request `in` before the first attempt. NULL if `in` is filled already. */
     enum err (*make)(struct controller_call *c);
-    /* Points to a field of `in` that is set to the remaining time before each attempt; may be NULL. */
+    /* Points to the timeout field of the request `in`, which is set to the remaining time before each
+     * attempt. May be NULL. */
     int32_t *left_ms;
     /* Returns the error that the response contains. If that is E_NOT_CONTROLLER, the call is sent again. */
     enum err (*read)(struct controller_call *c);
     void (*done)(struct controller_call *c);
     void *arg;
-    /* the response */
-    enum err err; /* E_NOT_CONTROLLER if `here` is set, or if this node stops */
+    /* The fields from here to `out` have the result when `done` runs. */
+    /* The call's result. It is E_NOT_CONTROLLER if this node is itself the active controller (`here`), or is
+     * stopping. */
+    enum err err;
     /* True if this node is the active controller, so that the caller must decide the request locally. */
     bool here;
     enum node_program program; /* whether the node that has responded runs weir or Kafka */
@@ -65,13 +68,14 @@ struct controller_call {
 };
 
 struct controller_channel *controller_channel_new(struct node *node, struct loop *control);
-/* Gives the channel the loop on which its connections will live. Until then, calls wait. */
+/* Sets the event loop on which the channel's connections to the controllers will live. Until then, calls
+ * wait. */
 void controller_channel_open(struct controller_channel *u, struct net_loop *net);
-/* Tells the channel which node leads the metadata quorum; `leader` is -1 if that is unknown. Also informs
- * node->leader_apis. */
+/* Tells the channel which node is the active controller; `leader` is -1 if that is unknown. Also passes the
+ * leader on to node->leader_apis, which tracks the active controller's API versions. */
 void controller_channel_set_leader(struct controller_channel *u, int32_t leader, int32_t epoch);
 void controller_channel_send(struct controller_channel *u, struct controller_call *c);
-/* Ends all calls, including those that are sent later, with E_NOT_CONTROLLER. Completes `call` when the
- * channel no longer uses the loop of its connections. */
+/* Ends all requests to the controller with E_NOT_CONTROLLER, including those that are sent later. Completes
+ * the asynchronous call `call` when the channel no longer uses the event loop of its connections. */
 void controller_channel_stop(struct controller_channel *u, struct msg *call);
 void controller_channel_drop(struct controller_channel *u);

@@ -24,8 +24,8 @@ void dial_renew_credentials(struct node *node, const struct config *c, enum dial
  * (config_brokers()), or else the broker's first endpoint. Returns NULL if the broker has no endpoint. */
 const struct endpoint *dial_broker_endpoint(const struct node *node, const struct image_broker *b);
 /* Finds the address of the node `id`, or returns false if the address is unknown. A broker's address comes
- * from its registration. A controller's comes from controller.quorum.voters, or else from its registration.
- * Call it on the loop `net`. *host is valid only during the loop's current callback. */
+ * from its registration. A controller's address comes from controller.quorum.voters, or else from its
+ * registration. Call it on the event loop `net`. *host is valid only during that loop's current callback. */
 bool dial_find_address(const struct net_loop *net, enum dial_to to, int32_t id, struct slice *host,
                        uint16_t *port);
 /* Writes the address as host:port or [v6]:port. `host` must have at most DIAL_HOST_MAX characters. */

@@ -14,7 +14,9 @@
 #include "metadata/image.h"
 
 struct topic_ends {
-    const struct image_topic *topic; /* valid as long as the image that it came from */
+    /* The topic in the cluster's metadata. The pointer is valid only as long as the metadata image that it
+     * came from. */
+    const struct image_topic *topic;
     struct slice name;
     uint32_t partitions;
     bool *wanted;
@@ -22,24 +24,28 @@ struct topic_ends {
 };
 
 struct end_offsets {
-    int64_t timeout_ms; /* may be set after end_offsets_init(); 0 for the channel's timeout */
+    /* The timeout of the ListOffsets requests, or 0 for the channel's default. The caller may set it after
+     * end_offsets_init(). */
+    int64_t timeout_ms;
     /* private */
     struct net_loop *net;
     void (*done)(struct end_offsets *e);
     struct arena arena;
-    struct map topics; /* name → struct topic_ends */
+    struct map topics; /* Maps a topic's name to its struct topic_ends. */
     int calls;         /* the requests in progress */
     struct msg finish;
 };
 
 void end_offsets_init(struct end_offsets *e, struct net_loop *net, void (*done)(struct end_offsets *e));
-/* Returns the entry for the topic, and adds it first if there is none. Returns NULL if `topic` is NULL. The
- * functions below accept a NULL entry, and also partitions that don't exist. */
+/* Returns the struct that will hold the end offsets of the topic's partitions, and creates that struct first
+ * if there is none. Returns NULL if `topic` is NULL. topic_ends_has(), end_offsets_want() and end_offset()
+ * accept such a NULL, and also partitions that don't exist. */
 struct topic_ends *end_offsets_topic(struct end_offsets *e, const struct image_topic *topic);
 bool topic_ends_has(const struct topic_ends *t, int32_t partition);
 void end_offsets_want(struct topic_ends *t, int32_t partition);
 /* Asks the leaders for the end offsets of all wanted partitions. Pass NULL for `channel` if the node is
  * stopping; then all offsets stay unknown. */
 void end_offsets_request(struct end_offsets *e, const struct image *image, struct channel *channel);
-int64_t end_offset(const struct topic_ends *t, int32_t partition); /* Returns -1 if the offset is unknown. */
+/* Returns the partition's end offset (its high watermark), or -1 if the offset is unknown. */
+int64_t end_offset(const struct topic_ends *t, int32_t partition);
 void end_offsets_drop(struct end_offsets *e);

@@ -23,19 +23,24 @@ struct leader_apis;
 
 enum { LEADER_APIS_MAX = 32 };
 
-/* Call it before the loops of node.net start. */
+/* Creates the state that tracks which API versions the active controller supports. Call it before the event
+ * loops in node.net start. */
 struct leader_apis *leader_apis_new(struct node *node, struct loop *control);
 /* Notes the API versions of a controller to which a connection has become ready. This is a callback for
- * channel_options.ready: it runs on the loop net[0], and `arg` is the struct leader_apis. */
+ * channel_options.ready. It runs on net[0], the event loop for traffic with the controllers, and `arg` is the
+ * struct leader_apis. */
 void leader_apis_learn(void *arg, int32_t controller, const struct ApiVersionsResponse *has);
 /* Sets the node that is the active controller; `leader` is -1 if none is known. Call it on the control
  * loop. */
 void leader_apis_set_leader(struct leader_apis *r, int32_t leader);
-/* Returns the versions in force, to initialize a new loop. Call it on the control loop. */
+/* Returns the API versions that the active controller is currently taken to support, to initialize a new
+ * event loop's copy. Call it on the control loop. */
 struct api_ranges leader_apis_current(const struct leader_apis *r);
-/* After this call no more messages go to the loops. Call it before the first loop of node.net stops. */
+/* Stops sending changes of the active controller's API versions to the node's event loops. Call it before the
+ * first loop in node.net stops. */
 void leader_apis_end(struct leader_apis *r);
-void leader_apis_drop(struct leader_apis *r); /* Call it after the loops of node.net have stopped. */
+/* Frees the struct. Call it after the event loops in node.net have stopped. */
+void leader_apis_drop(struct leader_apis *r);
 
 /* Narrows the range [*min, *max] of versions of the API `key` to the versions that the active controller
  * supports. Returns false if no version is left. May be called on any loop. */

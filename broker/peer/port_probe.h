@@ -29,7 +29,8 @@ struct port_probe {
 };
 
 struct port_prober *port_prober_new(struct node *node, struct loop *control);
-void port_prober_open(struct port_prober *k, struct net_loop *net); /* call it before the first probe */
+/* Sets the event loop on which the probes open their connections. Call it before the first probe. */
+void port_prober_open(struct port_prober *k, struct net_loop *net);
 void port_prober_start(struct port_prober *k, struct port_probe *one);
 /* Starts no more probes, and completes `call` when the running probes have ended, which is soon. Call it only
  * once. */

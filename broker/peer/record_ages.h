@@ -19,10 +19,13 @@ enum { RECORD_AGES_MAX = 20000 };
 
 struct record_age {
     int64_t age_ms; /* -1 if the age is unknown */
-    /* How much of its retention the record has used up, in thousandths. RecordAges.msg describes this field
-     * and the next two. */
+    /* How much of its retention the record has used up, in thousandths. At 1000, retention deletes the
+     * record. */
     int16_t retention_used;
+    /* How many offsets, from the requested offset on, lie before the start of the log. */
     int64_t deleted;
+    /* True if the record begins the partition's oldest open transaction, so that consumers with
+     * read_committed don't get it yet. */
     bool is_unstable;
 };
 
@@ -36,7 +39,8 @@ struct record_ages {
 };
 
 /* Adds the record at `offset` to the query. Returns the struct that will have the record's age when done()
- * runs, or NULL if the age can't be asked for. */
+ * runs. Returns NULL if the partition doesn't exist or has no leader, or if the query already has
+ * RECORD_AGES_MAX records for that leader. */
 const struct record_age *record_ages_want(struct record_ages *a, const struct image_topic *topic,
                                           int32_t partition, int64_t offset);
 void record_ages_request(struct record_ages *a, struct loop *home, struct channel *channel);

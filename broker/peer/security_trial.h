@@ -9,12 +9,13 @@
 #pragma once
 #include "broker/peer/dial.h"
 
-/* Returns true if the node may change from the settings `before` to `after`. If it returns false, `why` has a
- * sentence for the client. */
+/* Returns true if the node may change its TLS and SASL settings from `before` to `after` without cutting
+ * itself off from other nodes. If it returns false, `why` has a sentence for the client that has asked for
+ * the change. */
 bool security_trial_passes(const struct node *node, const struct config *before, const struct config *after,
                            char *why, size_t why_size);
-/* Returns true if this node, with the settings `c`, could connect to its own listener as it would to another
- * node's. Also returns false if the node has no secure listener for `to`. Use it for changes that didn't come
- * as a request to this node. */
+/* Returns true if this node, with the TLS and SASL settings in `c`, could connect to its own listener as it
+ * would to another node's listener. Also returns false if the node has no secure listener for `to`. Use it to
+ * test a change that didn't come as a request to this node, such as a certificate file that was replaced. */
 bool security_connects_to_itself(const struct node *node, const struct config *c, enum dial_to to, char *why,
                                  size_t why_size);

@@ -18,17 +18,23 @@
 enum { USER_CHANNELS = 4 };
 
 struct user_channels {
-    struct channel *v[USER_CHANNELS]; /* each is NULL until the caller needs that channel and creates it */
+    /* The channels (sets of connections to other nodes). Each is NULL until the caller needs that channel and
+     * creates it. */
+    struct channel *v[USER_CHANNELS];
     /* private */
     int n_users[USER_CHANNELS];
     struct map users;
 };
 
 void user_channels_init(struct user_channels *all, struct heap *heap);
-/* Returns the index in all->v of the channel that the user must use until user_channels_release(). */
+/* Assigns one of the channels (sets of connections to other nodes) to the user, and returns its index in
+ * all->v. The user keeps that channel until each call of this function has been matched by
+ * user_channels_release(). */
 int user_channels_hold(struct user_channels *all, uint64_t user);
 void user_channels_release(struct user_channels *all, uint64_t user);
 int user_channels_count_holds(const struct user_channels *all, uint64_t user);
 /* Calls channel_stop() for all channels, and completes `call` when all have stopped. */
 void user_channels_stop(struct user_channels *all, struct loop *home, struct msg *call);
-void user_channels_drop(struct user_channels *all); /* Call it only after all holds were released. */
+/* Frees the struct's memory. Each user_channels_hold() must have been matched by user_channels_release()
+ * before. */
+void user_channels_drop(struct user_channels *all);

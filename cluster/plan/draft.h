@@ -30,7 +30,7 @@ enum fill_limit {
 /* A file system. It may hold several log directories, even those of several brokers on one host. */
 struct disk {
     int64_t total, used;
-    int64_t logs;               /* the part of `used` that the known replicas take */
+    int64_t logs;               /* The part of `used` that the replicas known to the planner take. */
     int64_t incoming, outgoing; /* the bytes that running and planned moves have yet to add and to remove */
     /* By how many bytes the replicas that the disk has or will get have grown in the last day. May be
      * negative. */
@@ -38,14 +38,15 @@ struct disk {
 };
 
 enum measure {
-    BYTES, /* The bytes of a broker's replicas, as the sum of their planned.weight. */
+    BYTES, /* The bytes of a broker's replicas. Tiny and tiered partitions count as 0 (see planned.weight). */
     REPLICAS,
     RECEIVED, /* the bytes per second that a broker receives, from producers and from leaders */
     TRAFFIC,  /* The bytes per second that a broker receives, plus those that it sends as a leader. */
     MEASURES
 };
 
-/* A broker as the planner sees it, with its load in the draft. */
+/* A broker as the planner sees it, with the load that the broker would have after the moves planned so
+ * far. */
 struct candidate {
     const struct view_broker *broker;
     int index;
@@ -62,13 +63,14 @@ struct candidate {
     bool has_replicas; /* true if the broker has replicas, even if all of them are moving away */
     /* True if no replica may move off the broker for now, even if the broker should be emptied. */
     bool keeps_replicas;
-    /* Whether the draft has moved a replica off this broker, and whether it has moved a replica onto it. */
+    /* Whether the plan so far moves a replica off this broker (has_given), and whether it moves a replica
+     * onto this broker (has_taken). */
     bool has_given, has_taken;
     /* True if a move to even out the load was ruled out because this broker's disks lack the room. */
     bool lacks_room;
     bool is_preferred; /* the broker is in the rack that should have the leaders */
     int64_t load[MEASURES];
-    int64_t first_load[MEASURES]; /* the broker's load before the draft's moves */
+    int64_t first_load[MEASURES]; /* The broker's load before any planned move. */
     int leaders;
     int copies;       /* how many running copies of replicas the broker sends or receives */
     int64_t incoming; /* the bytes of replicas that the broker has yet to receive */
@@ -81,8 +83,8 @@ struct candidate {
 
 struct planned_replica {
     struct candidate *on;
-    /* The replica as the cluster has reported it. NULL if the replica doesn't exist yet, because the draft
-     * has placed it on this broker. */
+    /* The replica as the cluster has reported it. NULL if the replica doesn't exist yet, because only the
+     * plan places it on this broker. */
     const struct view_replica *seen;
 };
 
@@ -93,7 +95,7 @@ struct planned_topic {
     int n_replicas;
     /* The number of the topic's replicas on each broker. draft_topic_counts() computes it on demand. */
     int *replicas_on;
-    bool is_copied; /* true if the draft moves one of the topic's replicas */
+    bool is_copied; /* True if the plan so far moves one of the topic's replicas. */
 };
 
 /* Which of the planner's goals may change a partition. Each value also allows the goals of the earlier
@@ -101,7 +103,8 @@ struct planned_topic {
  * replicas over racks, and relieves full disks. */
 enum freedom { FOR_NO_GOAL, FOR_EMPTYING, FOR_MENDING, FOR_ALL_GOALS };
 
-/* A partition as the planner sees it, with its replicas in the draft. */
+/* A partition as the planner sees it, with the replicas that the partition would have after the moves planned
+ * so far. */
 struct planned {
     const struct view_partition *seen;
     struct planned_topic *topic;
@@ -123,15 +126,15 @@ struct planned_move {
     struct candidate *sender, *from, *to;
     int at; /* the index of the moving replica in part->v */
     enum balance_reason reason;
-    /* True if the move can start now, because it is right even if the draft's earlier moves never happen. */
+    /* True if the move can start now, because it doesn't depend on the plan's earlier moves. */
     bool is_ready;
 };
 
 struct draft {
     struct arena *a;
     const struct view *view;
-    /* The brokers, in the same order as in the view. One extra element at the end stands for all brokers that
-     * aren't registered. */
+    /* The brokers, in the same order as in view->brokers. One extra element at the end stands for all brokers
+     * that aren't registered. */
     struct candidate *candidates;
     struct planned *parts;    /* the partitions, in the same order as in the view */
     struct planned **by_size; /* the partitions, roughly sorted by size, the largest first */
@@ -140,8 +143,8 @@ struct draft {
     VECTOR(struct planned_move) moves;
     int64_t size_max;
     int64_t negligible_size;
-    /* For each measure, the mean load that a usable broker would have if the usable brokers had all replicas.
-     * At least 1. */
+    /* For each kind of load (enum measure), the mean per broker if all replicas were spread over only the
+     * brokers that may get replicas (candidate.is_usable). At least 1. */
     int64_t mean[MEASURES];
     bool may_lose_racks;  /* True if a move that empties a broker may leave a partition in fewer racks. */
     int fewer_racks;      /* how many moves have left a partition in fewer racks */
@@ -157,8 +160,9 @@ struct tolerance {
      * tolerated. */
     int percent;
     int64_t bytes, bytes_per_s;
-    /* Tolerates differences that random placement would cause: a difference counts only if its square exceeds
-     * this multiple of the variance of such a placement. */
+    /* For each kind of load, tolerates the differences that placing replicas at random would cause. A
+     * difference between two brokers counts only if its square exceeds this factor times the variance of such
+     * a placement. */
     double chance[MEASURES];
 };
 
@@ -168,9 +172,9 @@ struct tolerance {
 
 /* ---- draft.c ---- */
 
-/* Creates a draft from the cluster's present assignment. `leaving` lists the brokers that are to be emptied.
- * A partition's bytes are ignored if it is so small that a broker with an average number of such replicas
- * would hold less than `negligible_bytes`. */
+/* Creates the planner's working copy (the "draft") of the cluster's present replica assignment. `leaving`
+ * lists the brokers that are to be emptied. A partition's bytes are ignored if the partition is so small that
+ * a broker with an average number of such replicas would hold less than `negligible_bytes`. */
 struct draft draft_begin(struct arena *a, const struct view *v, struct ids leaving, int64_t negligible_bytes);
 /* Returns the planner's struct for the broker with this id. It never returns NULL: all unregistered brokers
  * share one struct. */
@@ -195,7 +199,9 @@ int64_t planned_sent(const struct planned *p);
 /* Returns the partition's traffic divided by the bytes that a move would copy. A high value means that a
  * cheap move shifts much traffic. */
 double planned_heat(const struct planned *p);
-/* Returns true if the replica at the index `at` may replace the partition's present preferred leader. */
+/* Returns true if the replica at the index `at` may become the partition's preferred leader. The replica's
+ * broker must be usable and have no full log directory, and the leadership must not leave the rack that
+ * should have the leaders. */
 bool planned_may_lead(const struct planned *p, int at);
 void planned_put_first(struct planned *p, int at);
 
@@ -207,15 +213,15 @@ bool draft_sends_much(const struct draft *d, const struct planned *p, int fracti
  * partition would lose no rack, and `c` has room for the replica. */
 bool draft_may_even_out(const struct planned *p, int at, struct candidate *c);
 int64_t draft_tolerated_gap(const struct draft *d, const struct tolerance *t, enum measure k);
-/* Returns true if moving `amount` of the measure `k` from one broker to another doesn't make that measure
- * more uneven. This keeps one goal of the planner from undoing the work of another. Unevenness is measured as
- * the "excess": by how much the difference between two brokers exceeds the tolerance, summed over all pairs
- * of brokers. Each move by the measure's own goal lowers the excess, and the moves by later goals may not
- * raise it. So the goals can't undo each other's moves for ever. */
+/* Returns true if moving `amount` of the load `k`, such as bytes or traffic, from one broker to another
+ * doesn't make that load more uneven. Unevenness is measured as the "excess": by how much the difference
+ * between two brokers exceeds the tolerance, summed over all pairs of brokers. A move that is made to even
+ * out this load lowers the excess, and a move for a less urgent goal may not raise the excess. So the
+ * planner's goals can't undo each other's moves for ever. */
 bool draft_has_slack(const struct draft *d, const struct tolerance *t, const struct candidate *from,
                      const struct candidate *to, enum measure k, int64_t amount);
-/* Returns true if moving a replica of `p` for this reason doesn't make the load more uneven for any goal of
- * higher priority. See draft_has_slack(). */
+/* Returns true if moving a replica of `p` for this reason doesn't make a load of higher priority more uneven.
+ * For example, a move to even out bytes must not make the traffic more uneven. See draft_has_slack(). */
 bool draft_spares_other_goals(const struct draft *d, const struct tolerance *t, const struct planned *p,
                               const struct candidate *from, const struct candidate *to,
                               enum balance_reason reason);
@@ -235,29 +241,30 @@ bool disks_fit_in_place(const struct candidate *c, const struct disk *source, in
  * which the replica comes. Returns false if `source` is NULL. */
 bool disks_stay_below(const struct candidate *c, const struct disk *source, const struct planned *p);
 /* Reserves space on the disks of the broker `c` for the `bytes` of the partition `p` that `c` has yet to
- * copy. Returns true if the broker's incoming bytes stay within `limit` whichever disk the broker chooses.
- * Returns false if they can stay within the limit only when the broker uses its disks evenly. */
+ * copy. Returns true if no disk gets fuller than `limit` even if the broker puts all its incoming replicas on
+ * that one disk. Otherwise returns false, but still reserves the space, spread evenly over the disks. */
 bool disks_reserve(struct candidate *c, const struct planned *p, int64_t bytes, enum fill_limit limit);
 
 /* ---- the goals: mend.c, spread.c, traffic.c, share.c, leaders.c ---- */
 
-/* Moves the replica at the index `at` to another broker in the draft. If no broker can take the replica, the
- * reason is noted in d->obstacle. */
+/* Plans to move the partition's replica at the index `at` to another broker. If no broker can take the
+ * replica, the reason is noted in d->obstacle. */
 void mend_replace_replica(struct draft *d, struct planned *p, int at);
-/* Moves the replicas off the brokers that are to be emptied or have long been down. */
+/* Plans to move the replicas off the brokers that are to be emptied or have long been down. */
 void mend_empty_brokers(struct draft *d);
 void mend_racks(struct draft *d);
 void mend_full_disks(struct draft *d, bool is_under_way);
 
 void spread_topics(struct draft *d, const struct tolerance *tolerance);
 
-/* Those of the following functions that change the draft return true if they have changed something. Another
- * call may then find further changes. */
+/* The *_move_*() and *_even_out() functions below add changes to the plan, and return true if they have
+ * changed something. Another call may then find further changes. */
 
 /* Returns true if most of the cluster's traffic has been measured for a whole window (balancer.window.ms, a
  * day by default). */
 bool traffic_is_known(const struct draft *d);
-/* Returns true if traffic_is_known() has been true for less than a sixth of the measuring window. */
+/* Returns true if the cluster's traffic has only just become known: most of it has been measured for a whole
+ * window (balancer.window.ms), but for less than a window and a sixth. */
 bool traffic_is_newly_known(const struct draft *d);
 bool traffic_is_uneven(const struct draft *d, const struct tolerance *tolerance);
 bool traffic_move_replicas(struct draft *d, const struct tolerance *tolerance);
@@ -266,10 +273,12 @@ bool traffic_move_leaders(struct draft *d, const struct tolerance *tolerance);
 bool share_is_uneven(struct draft *d, const struct tolerance *tolerance);
 bool share_even_out(struct draft *d, const struct tolerance *tolerance);
 
-/* Returns true if some partition's leader leads far more partitions than the broker of one of the partition's
- * followers, or exceeds that broker's traffic by more than the tolerance. */
+/* Returns true if the leaders should be evened out. That is so if some partition's leader is on a broker that
+ * leads more than about twice as many partitions as a follower's broker, or has more traffic than that broker
+ * by more than the tolerance. */
 bool leaders_are_uneven(const struct draft *d, const struct tolerance *tolerance);
-/* Evens out the number of each topic's preferred leaders on the brokers, and with `in_total` also the numbers
- * over all topics. A leader changes only as far as `tolerance` allows for the brokers' traffic. If
- * `tolerance` is NULL, only partitions with almost no traffic change their leaders. */
+/* Plans changes of preferred leaders, so that the brokers lead equal numbers of each topic's partitions. With
+ * `in_total`, the numbers over all topics are evened out too. A leader changes only if the brokers' traffic
+ * stays as even as `tolerance` demands. If `tolerance` is NULL, only partitions with almost no traffic change
+ * their leaders. */
 bool leaders_even_out(struct draft *d, const struct tolerance *tolerance, bool in_total);

@@ -81,9 +81,10 @@ struct client_options {
     void *ended_arg;
     /* Set this if the client is part of a broker. Calls to the broker's own node id then use no socket. */
     struct local_server local;
-    /* A node sets these two fields, so that the client can verify which node it has reached, and can fall
-     * back on a node's last seen address (see "Names" at the top of this file). Both must outlive the client.
-     * In a tool, both are NULL. */
+    /* A broker or controller sets `cluster_id`, so that the client can verify which node it has reached. It
+     * sets `seen`, so that the client can try a node's last seen IP address if DNS is out of date (see
+     * "Names" at the top of this file). Both must outlive the client. In a command-line tool, both are
+     * NULL. */
     const char *cluster_id;
     const struct seen_addresses *seen;
 };
@@ -141,8 +142,8 @@ struct response_buffer {
 void response_buffer_resume(struct response_buffer *b);
 
 struct client_call {
-    /* client_call_init() fills in the following fields. The caller may narrow the range of versions
-     * afterwards. */
+    /* client_call_init() fills in the fields from here to `arena`. The caller may narrow the range of
+     * versions afterwards. */
     const struct proto_api *api;
     /* The client uses the highest version in this range that the node supports. */
     int16_t version_min, version_max;

@@ -42,20 +42,21 @@ struct peer {
     int first_addr;            /* the index in `addrs` that an attempt to connect tries first */
     struct timer setup;        /* the timeout of the connection setup */
     struct timer skip_address; /* Gives up waiting for one address, if another address remains to be tried. */
-    /* True if the timer skip_address has given up on an address in the current attempt to connect. */
+    /* True if the current attempt to connect has skipped one of the host's addresses, because that address
+     * was slow to accept the connection. */
     bool has_skipped;
-    /* True if no address has worked, so that each address is now tried again without the timer
-     * skip_address. */
+    /* True if no address of a bootstrap server has worked, and some were skipped as slow. Each address is
+     * then tried a second time, and none is skipped. */
     bool second_round;
-    /* The address from which the node was last seen, which is tried if the host name fails. See "Names" in
-     * client.h. */
+    /* The IP address from which the node has last sent a request (net/seen_addresses.h). The client tries
+     * this address if connecting by the host name fails, because DNS may be out of date. */
     struct {
         struct addr addr;
-        /* True once the last seen address has been tried in this round. It is tried after all addresses of
-         * the host name. */
+        /* True once the client has tried the node's last seen IP address in this round through the addresses.
+         * That address is tried after all addresses of the host name. */
         bool dialled;
-        /* How many rounds through the addresses the current attempt to connect has repeated, because an
-         * address of the host name was skipped as too slow. */
+        /* How often the current attempt to connect has started over, because it had skipped an address of the
+         * host name as too slow. Each new round waits twice as long before it skips an address. */
         int rounds;
     } seen;
     /* True if the client has logged that a different node answers at this address. Reset when the connection
@@ -92,8 +93,9 @@ struct peer {
     int64_t login_again;
     uint8_t head[4];
     uint8_t got;
-    /* The buffer for the response that is being read. While the call's response_buffer has paused reading, it
-     * is shorter than the length in `head`. */
+    /* The buffer for the response that is being read. While the caller has paused reading
+     * (response_buffer.reserve()), this buffer is shorter than the response's length prefix in `head`
+     * says. */
     struct slice frame;
     size_t read;
     size_t skip;       /* the remaining bytes of a response that is being discarded */
@@ -108,8 +110,9 @@ struct bootstrap {
     /* How many servers the current search has begun to connect to. 0 if no search is running. */
     int started;
     bool in_grace;
-    /* Ends the time in which only the first server is tried. After one server has failed for a lasting
-     * reason, ends the wait for the other servers (CONNECT_GRACE_MS). */
+    /* This timer has two uses. At first only one bootstrap server is tried, and the timer then starts the
+     * others. Once a server has failed for a reason that a retry won't fix, the timer ends the wait for the
+     * other servers (CONNECT_GRACE_MS). */
     struct timer timer;
     struct peer *winner; /* The bootstrap server that was ready first in the last search, or NULL. */
 };
@@ -134,8 +137,8 @@ struct client {
     int64_t retry_at;   /* when to request Metadata again, or INT64_MAX if no retry is planned */
     struct client_call metadata_call;
     bool metadata_busy;
-    /* True if a Metadata request is to be sent at the end of this turn of the loop. That one request serves
-     * all waiting calls. */
+    /* True if a Metadata request is to be sent once the event loop has handled its current events. That one
+     * request serves all waiting calls. */
     bool metadata_wanted;
     int metadata_requests; /* how many Metadata requests were sent so far */
     struct arena metadata_arena;
@@ -149,12 +152,13 @@ struct client {
 };
 
 struct peer *peer_new(struct client *c, int32_t node, struct slice host, uint16_t port);
-/* Begins to connect to the server. The peer must be in the state PEER_IDLE. */
+/* Begins to connect to the server. The connection `p` must be in the state PEER_IDLE. */
 void peer_start(struct peer *p);
-/* Stores a connection failure in p->error. But if an earlier address of the same host has failed for a
- * lasting reason that is at least as informative, that earlier error is kept. */
+/* Stores a connection failure in p->error. But an earlier error is kept if it came from another address of
+ * the same host, has a cause that a retry won't fix, and is at least as informative (see enum
+ * connect_problem). */
 void peer_record_error(struct peer *p, enum err err, struct slice detail);
-/* Changes the server's host and port. The peer must be in the state PEER_IDLE. */
+/* Changes the server's host and port. The connection `p` must be in the state PEER_IDLE. */
 void peer_set_address(struct peer *p, struct slice host, uint16_t port);
 /* Sends the call on this connection, either now or as soon as the connection is ready. */
 void peer_add_call(struct peer *p, struct client_call *call);
@@ -166,8 +170,8 @@ void peer_login(struct peer *p);
 /* Stops the login of a connection that has closed. Returns false if a step of the login is still running in
  * the thread pool. peer_end() is then called when that step ends. */
 bool peer_login_stop(struct peer *p);
-/* Handles a connection that has closed: tries the host's next address, or else fails the connection's
- * calls. */
+/* Handles a connection that has closed. Fails the calls that were already sent on the connection. If other
+ * calls are waiting, tries the host's next address, or fails those calls too if no address is left. */
 void peer_end(struct peer *p);
 /* Marks the connection as ready for calls, after the first login or after a re-authentication. */
 void peer_set_ready(struct peer *p);
@@ -189,5 +193,6 @@ void local_abandon(struct client_call *call);
 size_t call_response_max(const struct client_call *call, size_t request_bytes);
 void call_end(struct client_call *call, enum err err);
 void calls_fail(struct list *calls, enum err why, const struct connect_error *error);
-/* Tells the client that one of its connections has closed, because client_close() may be waiting for that. */
+/* Tells the client that one of its connections has closed, because client_close() finishes only when all
+ * connections have closed. */
 void client_on_peer_idle(struct client *c);

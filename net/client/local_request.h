@@ -7,7 +7,8 @@ struct local_server {
     int32_t node; /* the broker's id */
     /* The event loop that handles the requests. NULL if the client isn't part of a broker. */
     struct loop *loop;
-    /* Handles a request, on `loop`. Its argument is local_request.call, which it completes with loop_return()
+    /* The function that handles a request, on `loop`. Its argument points to the field `call` of a struct
+     * local_request. When the response is ready, the function passes that argument to loop_return()
      * (base/call.h). */
     msg_fn run;
     void *server;

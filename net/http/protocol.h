@@ -90,9 +90,9 @@ struct http {
 struct http_protocol {
     int idle_ms;
     void (*open)(struct http_conn *c);
-    /* Switches an HTTP/1.1 connection to this protocol, and takes over the connection's complete request `x`.
-     * `settings` is the request's HTTP2-Settings header. Returns false, and changes nothing, if `settings` is
-     * malformed. */
+    /* Switches an HTTP/1.1 connection to this protocol (HTTP/2), and takes over the request `x`, which has
+     * asked for the upgrade and has arrived completely. `settings` is the request's HTTP2-Settings header.
+     * Returns false, and changes nothing, if `settings` is malformed. */
     bool (*upgrade)(struct exchange *x, struct slice settings);
     void (*close)(struct http_conn *c);
     bool (*wants_input)(const struct http_conn *c);
@@ -107,9 +107,11 @@ struct http_protocol {
     /* Sends x->piece, which is the response's last piece if x->body is NULL. Calls exchange_on_sent() later,
      * when the piece is sent. Returns false if there is nothing to send. */
     bool (*send)(struct exchange *x);
-    /* Finishes an exchange that has reached the state ENDING. This may free the exchange. */
+    /* Finishes an exchange (a request with its response) that has reached its last state, ENDING. This may
+     * free the exchange. */
     void (*finish)(struct exchange *x);
-    /* Aborts the exchange, by calling http_conn_abort() or exchange_detach(). */
+    /* Aborts one request and its response, either by closing the whole connection (http_conn_abort()) or by
+     * abandoning only this request (exchange_detach()). */
     void (*abort)(struct exchange *x);
 };
 extern const struct http_protocol http1_protocol;
@@ -119,8 +121,9 @@ extern const struct http_protocol http1_protocol;
 void http_conn_abort(struct http_conn *c);
 /* Starts the time limit for the connection's next request, if the connection has no request at present. */
 void http_conn_set_idle(struct http_conn *c);
-/* Creates the exchange for a new request on the connection. If the server has reached its limit on
- * connections and requests, the returned exchange may already be aborted. */
+/* Creates the exchange (the state of one request and its response) for a new request on the connection. If
+ * the server has reached its limit on connections and requests, the returned exchange may already be
+ * aborted. */
 struct exchange *exchange_new(struct http_conn *c, int32_t stream_id);
 void exchange_on_head(struct exchange *x);
 void exchange_on_malformed(struct exchange *x);
@@ -131,9 +134,11 @@ bool exchange_is_streamed(const struct exchange *x);
 /* Returns true if so much of a streamed body is buffered that the protocol must stop reading until the route
  * has taken the body. */
 bool exchange_has_backlog(const struct exchange *x);
-/* Tells the server that x->received or x->is_complete may have changed. */
+/* Tells the server that more of the request's body may have arrived in x->received, or that x->is_complete
+ * may have been set. */
 void exchange_on_body(struct exchange *x);
 void exchange_on_sent(struct exchange *x);
-/* Tells the server that the client has abandoned this exchange, although the connection stays open. */
+/* Tells the server that the client has abandoned this one request, for example by resetting its HTTP/2
+ * stream, although the connection stays open. */
 void exchange_detach(struct exchange *x);
 void exchange_free(struct exchange *x);

@@ -25,15 +25,17 @@ struct http_queue {
     int free_turns, free_places;
     struct map users; /* The users who have a running or a waiting request, least recently served first. */
     bool has_stopped;
-    /* Set this after http_queue_init() if "users" are IP addresses, so that one user may be a proxy with many
-     * clients. A slow client then loses its connection whenever any request waits (rule 4), even a request of
-     * the same user. */
+    /* Set this after http_queue_init() if the queue tells users apart by IP address, so that one "user" may
+     * be a proxy with many clients. Usually a slow client's connection is closed only to make room for a user
+     * who has no running request (rule 4 above). With this flag, the connection is closed whenever any
+     * request waits, even a request of the same user. */
     bool mixes_clients;
 };
 
 struct http_turn {
     struct http_request *request;
-    /* Runs when the request may proceed. The caller must call http_turn_end() afterwards. */
+    /* Runs when the queue lets the request proceed. The caller must call http_turn_end() when it has finished
+     * with the request. */
     void (*begin)(struct http_turn *turn);
     /* An optional callback that responds to a refused request, in place of the default 503. */
     void (*refuse)(struct http_turn *turn);
@@ -42,7 +44,9 @@ struct http_turn {
     struct queue_user *user; /* the request's user, or NULL if the request is refused */
     struct list link;        /* the node in the list of waiting requests */
     struct timer timer;
-    int slow_ms; /* How long the request has waited for its client in all, measured by sampling. */
+    /* How long the server has waited in all for this request's client to send or to read, measured by
+     * sampling. */
+    int slow_ms;
 };
 
 void http_queue_init(struct http_queue *q, struct io *io, struct loop *loop, int turns, int waiting_max);
@@ -58,5 +62,6 @@ bool http_queue_has_user(const struct http_queue *q, struct slice user);
 /* Removes a waiting request from the queue. Call this only before `begin` or `refuse` has run. Neither of
  * them runs afterwards. */
 void http_turn_cancel(struct http_turn *turn);
-/* Gives the request's turn back to the queue. No callback runs inside this function. */
+/* Ends the request's turn (its permission to proceed), so that the queue can let another request begin. No
+ * callback runs inside this function. */
 void http_turn_end(struct http_turn *turn);

@@ -32,5 +32,6 @@ void http_reader_drop(struct http_reader *r); /* `r` may be NULL */
 /* Parses bytes from the front of *in, and advances *in past them. The request line and the headers may have
  * at most `head_max` bytes. */
 enum http_read_result http_read(struct http_reader *r, struct slice *in, size_t head_max);
-/* Returns a zeroed struct until http_read() has returned READ_HEAD. */
+/* Returns what the request's first line and headers say about the connection and the body's length. Returns a
+ * zeroed struct until http_read() has returned READ_HEAD. */
 struct http_framing http_reader_framing(const struct http_reader *r);

@@ -69,8 +69,8 @@ struct http_options {
     const char *not_found; /* the text of a 404 response */
     int conns_max;
     size_t head_max;
-    /* True to accept a connection only when its first bytes have arrived. See struct listener in
-     * base/io.h. */
+    /* True to accept a connection only when its first bytes have arrived, so that a flood of new connections
+     * can't push it out before its request is read. */
     bool waits_for_data;
     /* The thread pool for TLS handshakes. NULL if the server never uses TLS. */
     struct pool *pool;
@@ -84,9 +84,9 @@ struct http *http_new(struct io *io, struct loop *loop, const struct http_option
 void http_set_tls(struct http *h, struct tls_context *tls);
 /* Begins to listen. If at->port is 0, it is replaced by the port that the kernel has assigned. */
 enum err http_listen(struct http *h, struct addr *at);
-/* Returns how many requests are being handled: those between admit() and their response, and those whose
- * response is an open-ended stream (http_body.is_live). admit() must refuse requests so as to keep this
- * number below `conns_max`. That also limits the memory for request bodies. */
+/* Returns how many requests are being handled: those that have reached the callback admit() and have no
+ * response yet, and those whose response is an open-ended stream (http_body.is_live). admit() must refuse
+ * requests so as to keep this number below `conns_max`. That also limits the memory for request bodies. */
 int http_count_busy(const struct http *h);
 void http_close_connections(struct http *h);
 /* Closes the listener and all connections. Completes `call` (base/call.h) when every connection has ended and
@@ -94,7 +94,8 @@ void http_close_connections(struct http *h);
 void http_stop(struct http *h, struct msg *call);
 void http_drop(struct http *h);
 
-/* Gets the subject of the client's TLS certificate, like stream_peer_name(). Call this inside admit(). */
+/* Writes the subject of the client's TLS certificate to `to`. Returns false if the client has sent no
+ * certificate. Call this inside the callback http_options.admit(). */
 bool http_peer_name(const struct http_request *r, struct bytes *to);
 /* Returns true if the request is waiting for its client: for more of the request's body before the response
  * has begun, or for the client to read the response. */
@@ -102,16 +103,17 @@ bool http_waits_for_client(const struct http_request *r);
 /* Closes the request's connection, or with HTTP/2 the request's stream. The request ends in a later
  * callback. */
 void http_abort(struct http_request *r);
-/* Lets a slow serve() learn that its client has left. `on_gone` runs if the client closes its half of the
- * connection, or resets the HTTP/2 stream, before the response begins. `on_gone` must not respond to the
- * request. */
+/* Registers the callback `on_gone`, so that a route that is slow to respond learns that its client has left.
+ * `on_gone` runs if the client closes its half of the connection, or resets the HTTP/2 stream, before the
+ * response begins. `on_gone` must not respond to the request. */
 void http_watch_client(struct http_request *r, void (*on_gone)(struct http_request *r));
 /* Reads the body of a request whose route has HTTP_STREAMED. Appends the bytes that have arrived to `to`.
  * Returns false if the body is now complete, and true if more may come. In that case `on_more` runs once when
  * more has arrived, unless the request ends first. */
 bool http_take_body(struct http_request *r, struct bytes *to, void (*on_more)(struct http_request *r));
-/* Accepts a request from admit(), so that the server reads the body and calls the route. The server still
- * refuses the request if no route matches, or if the body is too long. */
+/* Accepts a request that the server has passed to the callback http_options.admit(). The server then reads
+ * the body and calls the route. The server still refuses the request if no route matches, or if the body is
+ * too long. */
 void http_admit(struct http_request *r);
 /* Responds with `text`, which is copied. `type` is the media type. The request must not be used
  * afterwards. */

@@ -122,8 +122,8 @@ struct sasl_result {
 
 /* Returns true if the remaining steps of this login must run in the thread pool, because they may be slow.
  * Kerberos may block, a bearer token's signature may be checked against many keys, and a delegation token's
- * password needs PBKDF2. The slow steps use only the fields now_ms, keys and io of the sasl_world. All other
- * steps take microseconds. */
+ * password needs PBKDF2. Of the struct sasl_world that is passed to sasl_server_step(), the slow steps use
+ * only now_ms, keys and io. All other steps take microseconds. */
 bool sasl_server_is_slow(const struct sasl_server *s);
 /* Performs the server's next step of the login, with the client's latest token. Returns
  * E_SASL_AUTHENTICATION_FAILED if the login is refused, and E_BUSY if the client should connect and try

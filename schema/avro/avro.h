@@ -13,10 +13,11 @@
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "floats and durations are copied as they are");
 
 enum {
-    /* The longest name, in bytes. With this limit, comparing two names costs at most one step of the work's
-     * budget. */
+    /* The longest name, in bytes. With this limit, comparing two names costs at most one step, which is the
+     * unit of CPU time in an operation's budget (schema/work.h). */
     AVRO_NAME_MAX = 1000,
-    AVRO_FIND_STEPS = 4, /* steps of the work's budget that one search in a sorted list costs */
+    /* The cost of one search in a sorted list, in steps (the units of CPU time in schema/work.h). */
+    AVRO_FIND_STEPS = 4,
     AVRO_BYTES_PER_STEP = 4
 };
 
@@ -104,8 +105,8 @@ enum avro_kind avro_kind_by_name(struct slice name);
 const char *avro_short_name(const char *full_name);
 const struct avro_member *avro_find(const struct avro_list *list, struct slice name);
 bool avro_pay_for_bytes(struct schema_work *w, size_t len);
-/* Adds an error message to the work, like schema_fail(), but begins the message with the path of the field
- * `at`. Returns false. */
+/* Adds an error message to `w`, like schema_fail(), but begins the message with the path of the field `at`.
+ * Returns false. */
 bool avro_fail(struct schema_work *w, const struct avro_path *at, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 void avro_add_long(struct bytes *out, int64_t number);
@@ -118,9 +119,10 @@ void avro_set_logical(struct avro_type *t);
 /* Describes the values that the logical type expects, for an error message, such as "a date like …". */
 const char *avro_describe_logical(struct arena *a, const struct avro_type *t);
 bool avro_logical_is_object(const struct avro_type *t);
-/* These four functions convert a value of a logical type to and from JSON. Each returns false if the value
- * doesn't fit the logical type, and adds no error message to the work. If avro_number_to_json() returns
- * false, it has appended nothing. */
+/* avro_number_to_json() and avro_bytes_to_json() convert a value of a logical type, such as a date or a
+ * decimal, to JSON. The two *_from_json() functions convert JSON back. Each returns false if the value
+ * doesn't fit the logical type, and adds no error message. If avro_number_to_json() returns false, it has
+ * appended nothing. */
 bool avro_number_to_json(const struct avro_type *t, int64_t number, struct bytes *out);
 bool avro_number_from_json(const struct avro_type *t, const struct doc *d, int64_t *out);
 bool avro_bytes_to_json(struct schema_work *w, const struct avro_type *t, struct slice data,

@@ -10,8 +10,10 @@
 /* The keywords of JSON Schema that restrict values, in the order in which they are checked. The comments say
  * what js_rule has as its entries for each group of keywords. */
 enum js_keyword {
-    KW_TYPE, /* has no entries, because js_node.types has the allowed types */
-    /* The entries of these keywords are JSON values. Each is named and sorted by its js_value_key(). */
+    /* The keyword "type". Its js_rule has no arguments, because js_node.types has the allowed types. */
+    KW_TYPE,
+    /* The arguments (struct js_entry) of the keywords from here to KW_UNIQUE_ITEMS are JSON values. Each
+     * argument has its js_value_key() as its name, and is sorted by that name. */
     KW_CONST,
     KW_ENUM,
     KW_MINIMUM,
@@ -28,13 +30,13 @@ enum js_keyword {
     KW_MAX_PROPERTIES,
     KW_MAX_CONTAINS,
     KW_UNIQUE_ITEMS,
-    /* The entries of these keywords are names, in sorted order. */
+    /* The arguments (struct js_entry) of KW_PATTERN and KW_REQUIRED are names, in sorted order. */
     KW_PATTERN,
     KW_REQUIRED,
     /* Stands for a $ref that can't be resolved, in a schema that the registry has already stored. */
     KW_UNRESOLVED,
-    /* The entries of these keywords are subschemas for a value's properties or items. Entries that have names
-     * are sorted by name. */
+    /* The arguments (struct js_entry) of the keywords from here to KW_CONTAINS are subschemas for a value's
+     * properties or items. Arguments that have names are sorted by name. */
     KW_PROPERTIES,
     KW_PATTERN_PROPERTIES,
     KW_ADDITIONAL_PROPERTIES,
@@ -42,9 +44,10 @@ enum js_keyword {
     KW_PREFIX_ITEMS,
     KW_ITEMS,
     KW_CONTAINS,
-    /* The entries of these keywords are subschemas that apply to the value itself. */
+    /* The arguments (struct js_entry) of the keywords from here to KW_DEPENDENT_SCHEMAS are subschemas that
+     * apply to the value itself. */
     KW_REF,
-    KW_DYNAMIC_REF, /* the entry's name is the reference's anchor */
+    KW_DYNAMIC_REF, /* The keyword $dynamicRef. The name of its js_entry is the reference's anchor. */
     KW_ALL_OF,
     KW_ANY_OF,
     KW_ONE_OF,
@@ -99,11 +102,12 @@ struct js_schema {
 /* Compiles s->doc into a graph, and sets s->root and s->is_dynamic. */
 bool js_compile(struct schema_work *w, struct js_schema *s);
 
-/* js_rule_of() returns the node's rule for a keyword, and js_child() returns that rule's subschema. Both
- * return NULL if the node has no such keyword. */
+/* js_rule_of() returns the compiled form of a keyword in the subschema `node`, and js_child() returns the
+ * subschema that this keyword contains. Both return NULL if `node` has no such keyword. */
 const struct js_rule *js_rule_of(const struct js_node *node, enum js_keyword keyword);
 const struct js_node *js_child(const struct js_node *node, enum js_keyword keyword);
-/* Finds the rule's entry with this name. `rule` may be NULL. */
+/* Finds a keyword's argument by its name, such as one property of "properties". `rule` is the compiled
+ * keyword, and may be NULL. */
 const struct js_entry *js_find(struct schema_work *w, const struct js_rule *rule, struct slice name);
 void js_sort_entries(struct js_rule *rule);
 int64_t js_count(const struct js_node *node, enum js_keyword keyword, int64_t otherwise);

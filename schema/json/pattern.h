@@ -1,17 +1,19 @@
-/* Compiles and matches the regular expressions of JSON Schemas, with a cache for one piece of work
- * (schema/work.h). A schema itself keeps only the patterns' texts, because freeing a schema frees only its
- * arena, and couldn't free compiled patterns.
+/* Compiles and matches the regular expressions of JSON Schemas. The compiled patterns are cached for one
+ * operation, such as one check of compatibility (struct schema_work in schema/work.h). A schema itself keeps
+ * only the patterns' texts, because freeing a schema frees only its arena, and couldn't free compiled
+ * patterns.
  *
  * Memory: each pattern is compiled at its first use, and is kept until js_patterns_drop(). The pattern's text
  *         must stay valid that long.
- * Errors: a match that can't be decided fails the whole work, as an exceeded limit does. So the keyword `not`
- *         can't turn such a failure into a success. */
+ * Errors: a match that can't be decided fails the whole operation, as an exceeded limit does. So the keyword
+ *         `not` can't turn such a failure into a success. */
 #pragma once
 #include "base/containers/map.h"
 #include "schema/work.h"
 
 struct js_patterns {
-    struct schema_work *work; /* The caller sets this field, and zeroes the other fields. */
+    /* The operation's budget and error messages. The caller sets this field, and zeroes the other fields. */
+    struct schema_work *work;
     struct heap *heap;
     struct map compiled;
     struct regex_matcher *matcher;

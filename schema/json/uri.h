@@ -1,6 +1,6 @@
 /* Resolves the texts in a JSON Schema's $id and $ref: URI references (RFC 3986) and JSON pointers (RFC 6901).
  *
- * Memory: results are allocated from the work's arena. */
+ * Memory: results are allocated from the arena of the struct schema_work. */
 #pragma once
 #include "schema/work.h"
 

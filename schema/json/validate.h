@@ -1,16 +1,18 @@
 /* Validates a JSON value against a JSON Schema. The keyword "format" is treated as an annotation, and isn't
  * checked.
  *
- * Errors: once the work has exceeded one of its limits (schema/work.h), the result is false. */
+ * Errors: once the operation has exceeded its budget of time, memory or depth (schema/work.h), the result is
+ *         false. */
 #pragma once
 #include "schema/json/model.h"
 #include "schema/json/pattern.h"
 
 /* Returns true if a record's value is valid for the schema `node`. Otherwise it adds an error message for the
- * first problem to the work. */
+ * first problem to patterns->work. */
 bool js_validate(struct js_patterns *patterns, const struct js_node *node, const struct doc *value);
-/* A value that is listed in an "enum", for checking with js_allows() against another schema. In an enum, 1
- * and 1.0 stand for each other, although a schema may tell them apart. js_allows() adds no error message. */
+/* A value that one schema lists in its "enum". js_allows() returns true if another schema accepts that value,
+ * and adds no error message. An enum that lists 1 also allows 1.0, but the other schema may accept only one
+ * of the two spellings. */
 struct js_listed {
     const struct doc *value;
     /* The value's type, as a single JS_* bit. So for an integer it says whether 1 or 1.0 is meant. */

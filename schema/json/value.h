@@ -28,7 +28,8 @@ unsigned js_type_by_name(struct slice name);
 /* Returns the name of one of the types in the set `types`. */
 const char *js_type_name(unsigned types);
 
-/* Charges the work's budget for reading `text` once. Returns false if a limit is exceeded. */
+/* Charges the time for reading `text` once to the operation's budget `w`. Returns false if a limit of that
+ * budget is exceeded. */
 bool js_pay_for(struct schema_work *w, struct slice text);
 /* Appends a canonical key for the value to `out`. Two values have the same key if and only if they are
  * equal. */
@@ -54,8 +55,8 @@ struct js_path {
 #define JS_MEMBER(path, text) ((path) ? &(struct js_path){.parent = (path), .name = (text)} : NULL)
 #define JS_ITEM(path, i)      ((path) ? &(struct js_path){.parent = (path), .index = (i)} : NULL)
 
-/* Adds an error message that begins with the path to the work, and evaluates to false. If `path` is NULL, no
- * message is added, and the message's arguments aren't evaluated. */
+/* Adds an error message to `w`, and evaluates to false. The message begins with `path`, the position in the
+ * JSON document. If `path` is NULL, no message is added, and the message's arguments aren't evaluated. */
 #define js_fail(w, path, ...) (js_is_reporting(w, path) && js_report(w, path, __VA_ARGS__))
 bool js_is_reporting(const struct schema_work *w, const struct js_path *path);
 bool js_report(struct schema_work *w, const struct js_path *path, const char *fmt, ...)

@@ -129,8 +129,8 @@ struct pb_node {
     const struct pb_node *owner;
     int n_required;
 
-    /* The next two fields are only for a message. index_in_text is the message's index among the messages of
-     * the printed text, which may differ from its index in the descriptor (indexes.c). */
+    /* For a message: the message's index among the messages of the printed .proto text, which may differ from
+     * its index in the descriptor (indexes.c). The field is_spelled_out is only for a message too. */
     int32_t index_in_text;
     /* True for a map's entry type that is printed as an explicit message. The map's field is then printed as
      * a repeated field, instead of as map<K, V>. */
@@ -203,7 +203,7 @@ char *pb_camel_case(struct schema_work *w, const char *name);
 char *pb_lower_case(struct schema_work *w, const char *name);
 char *pb_entry_name(struct schema_work *w, const char *field_name);
 
-/* Adds an error message that begins with the node's name to the work. Returns false. */
+/* Adds an error message to `w`. The message begins with the name of the declaration `node`. Returns false. */
 bool pb_fail(struct schema_work *w, const struct pb_node *node, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 /* Like pb_fail(), but for a mistake that is tolerated in a schema that the registry has already stored. For

@@ -12,10 +12,11 @@
  * they are written. The descriptor's `options` fields hold text for now: one option in each line, as
  * pb_take_option() writes it. */
 PbFile *pb_parse(struct schema_work *w, struct slice text);
-/* Creates the file's nodes, and resolves names and default values. The descriptor may come from an attacker.
- * The file's lists `exported`, `visible` and `reachable` must be complete before. */
+/* Creates a struct pb_node for each declaration of the file, and resolves names and default values. The
+ * file's descriptor may come from an attacker. The caller must first fill in the file's lists of imports:
+ * `exported`, `visible` and `reachable`. */
 bool pb_link(struct schema_work *w, struct pb_file *file);
-/* Replaces the text in a node's options by their binary encoding. `standard` is the parsed
+/* Replaces the text of a declaration's options by their binary encoding. `standard` is the parsed
  * standard_options.proto. */
 bool pb_options_encode(struct schema_work *w, const struct pb_file *standard, struct pb_node *node);
 /* Checks the file against the rules of the protobuf language, and marks the maps, groups, packed fields and
@@ -23,8 +24,9 @@ bool pb_options_encode(struct schema_work *w, const struct pb_file *standard, st
 bool pb_check(struct schema_work *w, struct pb_file *file);
 /* Fills in node->option_texts from the node's encoded options. */
 bool pb_options_describe(struct schema_work *w, const struct pb_file *standard, struct pb_node *node);
-/* Decides which entry types of maps are printed as explicit messages, and fills in each message's
- * index_in_text. The code and its reasons are in indexes.c. */
+/* Decides which of the hidden entry types of map fields are printed as explicit messages. Then sets each
+ * message's index_in_text, which is the message's position in the printed file. A record names its message
+ * type by position, and clients differ in whether they count the entry types (see indexes.c). */
 void pb_place_messages(struct schema_work *w, struct pb_file *file, struct schema_sender sender,
                        bool is_from_text);
 
@@ -39,8 +41,8 @@ struct pb_layout {
 bool pb_print(struct schema_work *w, const struct pb_file *file, struct pb_layout layout, struct bytes *out);
 bool pb_can_read(struct schema_work *w, const struct schema *reader, const struct schema *writer);
 bool pb_decode(struct schema_work *w, const struct schema *s, struct slice payload, struct bytes *out);
-/* Converts an encoded message of a known type to JSON. This is what pb_decode() does after pb_take_indexes()
- * has found the type. */
+/* Converts an encoded protobuf message of the known type `type` to JSON, and appends the JSON to `out`.
+ * `bytes` must not begin with Confluent's message indexes. */
 bool pb_decode_message(struct schema_work *w, const struct pb_file *file, const struct pb_node *type,
                        struct slice bytes, struct bytes *out);
 bool pb_encode(struct schema_work *w, const struct schema *s, struct slice message, struct slice json,
@@ -49,8 +51,8 @@ bool pb_encode(struct schema_work *w, const struct schema *s, struct slice messa
 /* ---- indexes.c ---- */
 
 /* Removes Confluent's message indexes from the front of *payload, and returns the message type that they
- * select. Returns NULL if the indexes select no single message. An error message is added to the work only if
- * the indexes fit two messages. */
+ * select. Returns NULL if the indexes select no single message. An error message is added to `w` only if the
+ * indexes fit two messages. */
 const struct pb_node *pb_take_indexes(struct schema_work *w, const struct pb_node *root,
                                       struct slice *payload);
 /* Appends Confluent's message indexes for this message type to `out`. Returns false if the indexes are

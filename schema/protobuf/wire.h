@@ -14,7 +14,7 @@ struct pb_raw {
     struct slice bytes;
 };
 /* Parses one encoded field from the front of *rest, and advances *rest. Returns false if no field is left, or
- * the field is malformed. No error message is added to the work. */
+ * the field is malformed. No error message is added to `w`. */
 bool pb_take_raw(struct schema_work *w, struct slice *rest, struct pb_raw *out);
 
 struct pb_value {
@@ -52,7 +52,8 @@ void pb_put_varint(struct bytes *out, uint64_t number);
 void pb_put_packed(struct bytes *out, const struct pb_node *field, uint64_t number);
 void pb_put_number(struct bytes *out, const struct pb_node *field, uint64_t number);
 void pb_put_bytes(struct bytes *out, const struct pb_node *field, struct slice bytes);
-/* Call pb_open() before, and pb_close() after, appending the content of a nested message, a group or a packed
- * field. Pass the result of pb_open() as `opened`. */
+/* pb_open() and pb_close() enclose the content of a nested message, a group or a packed field. pb_open()
+ * appends the field's tag, and the caller then appends the content. pb_close() inserts the content's length,
+ * or ends the group. Pass the result of pb_open() as `opened`. */
 size_t pb_open(struct bytes *out, const struct pb_node *field);
 bool pb_close(struct schema_work *w, struct bytes *out, const struct pb_node *field, size_t opened);

@@ -17,20 +17,24 @@ struct fetch_records {
     /* For a follower: true if compaction may have removed tombstones or markers from the range
      * (log/clean/purges.h). */
     bool may_be_purged;
-    /* For a follower: the offset from which on the leader's log lacks no tombstone or marker. */
+    /* For a follower: compaction may have removed tombstones and transaction markers from the leader's log
+     * below this offset, but has removed none from this offset on. */
     int64_t purged_below;
-    /* If true, `range` isn't the records yet. It is the bytes that must be in the page cache before the log
-     * can find the records. */
+    /* If true, `range` isn't the records yet. Instead it is the bytes that the log must search to find the
+     * records, and that must first be loaded into the page cache. */
     bool is_search;
     bool is_throttled; /* true if the records count against leader.replication.throttled.rate */
-    bool is_backlog;   /* true if the records count against balancer.bytes.per.second */
-    size_t len;        /* how many bytes of the range go into the response */
+    /* True if the records count against balancer.bytes.per.second, because they are old records that a
+     * follower copies for a move of the balancer. */
+    bool is_backlog;
+    size_t len; /* how many bytes of the range go into the response */
 };
 
 struct fetch_part {
-    /* What the reader asks for. */
+    /* The fields from here to `owes_epoch` say what the Fetch request asks of this partition. */
     struct slice topic; /* the topic's name; empty from Fetch version 13 on, which names topics by id */
-    /* Before Fetch version 13, the topic id is the one that the topic's name had at the last lookup. */
+    /* The topic's id and the partition's number. Before Fetch version 13 a request has only the topic's name,
+     * so this is the id that the name had at the last lookup. */
     struct partition_id id;
     int32_t leader_epoch, last_fetched_epoch, max_bytes;
     int64_t offset;
@@ -38,34 +42,40 @@ struct fetch_part {
     /* The offset up to which the follower has synced its log to its disk; -1 if the request doesn't say. */
     int64_t synced;
     int64_t known_hw; /* the high watermark that the follower knows; INT64_MAX if the request doesn't say */
-    /* True if the follower hasn't stored the leader's epoch on its disk yet, so that its fetch acknowledges
-     * nothing. */
+    /* True if the follower hasn't stored the leader's epoch on its disk yet. Until it has, its fetch offset
+     * doesn't count as an acknowledgement of records. */
     bool owes_epoch;
 
-    /* What the last read has found. */
+    /* The fields from here to `is_idle` have the result of the last read of this partition. */
     struct fetch_records *records; /* NULL if the read has found no records */
     int64_t hw, last_stable, log_start;
-    /* The offset up to which all replicas and the backup have copied a compacted log; -1 if this reader isn't
-     * told. */
+    /* The offset up to which all replicas and the backup have copied a compacted log. -1 if the response
+     * doesn't report that offset to this fetcher. */
     int64_t copied_below;
-    /* Where the reader's log diverges from this log; the epoch is -1 if it doesn't diverge. */
+    /* Where the fetcher's log diverges from this broker's log. The epoch is -1 if the logs don't diverge. */
     struct epoch_end diverging;
     /* The replica that the consumer should read from (KIP-392); -1 for this replica. */
     int32_t nearest;
     enum err err;
-    /* True if a follower with `owes_epoch` has reached the start of the leader's epoch. */
+    /* True if a follower that hasn't stored the leader's epoch yet (`owes_epoch`) is in the ISR, and has all
+     * records of earlier epochs. The response then tells the follower that it may store the epoch. */
     bool has_reached_epoch;
-    bool is_refused; /* true if the request's loop has set `err`, so that the partition isn't read */
+    /* True if the request's checks have refused this partition and set `err`, so that the partition isn't
+     * read. */
+    bool is_refused;
     bool is_idle; /* true if another read would find nothing new until the partition or the request changes */
 
-    /* For fetch_set.c. */
+    /* The remaining fields are for fetch_set.c. */
     /* How many bytes from `offset` on the thread pool has read into the page cache. */
     uint32_t warmed;
-    /* The thread pool's job that is reading this part's range now, if there is one. */
+    /* The thread pool's job that is loading this partition's records from the disk now, or NULL. */
     struct fetch_job *job;
-    /* The parts on the loop that owns this partition; NULL while that loop isn't known. */
+    /* The group of the fetch's partitions that the same event loop owns as this partition. NULL while that
+     * loop isn't known. */
     struct fetch_shard *shard;
-    struct list active; /* in fetch_set.active, or in no list */
+    /* The node in the list of partitions that may go into the next response (fetch_set.active), or in no
+     * list. */
+    struct list active;
     struct list in_shard;
     struct watch watch;
 };
@@ -90,7 +100,7 @@ struct fetch_reader {
     bool may_read_followers;  /* true if the consumer can read from a follower (KIP-392) */
     bool is_malformed;        /* true if max.bytes is negative, or if the isolation level is unknown */
     struct held_files *files; /* counts the files that a consumer's fetches keep open; NULL for a follower */
-    uint64_t user;            /* the consumer's user */
+    uint64_t user;            /* The consumer's user, as a hash from request_user_hash(). */
     struct slice rack;
     int64_t min_bytes, max_bytes;
     int64_t deadline;            /* the time, by the loop's clock, at which max.wait is over */
@@ -104,21 +114,23 @@ struct fetch_read {
     struct serving_loop *owner;
     struct partition *partition;
     struct fetch_part *part;
-    struct fetch_found *found; /* the totals of what the fetch has found on this loop so far */
+    /* The totals of what the fetch has found so far in the partitions of this event loop. */
+    struct fetch_found *found;
     /* True if the request has just arrived; false if it has waited and reads again. */
     bool is_first;
 };
 
 struct fetch_kind {
     enum watch_kind watches;
-    /* begin(), authorize() and charge() run on the request's loop. */
-    /* Fills in the fields of `reader` that depend on the kind of reader. */
+    /* begin(), authorize() and charge() run on the event loop that has received the request. */
+    /* Fills in the fields of `reader` that differ between a consumer and a follower. */
     void (*begin)(struct request *r, struct fetch_reader *reader);
     bool (*authorize)(struct request *r, const struct fetch_reader *reader, struct slice topic);
     /* Counts a response against the quotas and throttles. Returns false if the response must be sent without
      * its records. */
     bool (*charge)(struct request *r, int64_t bytes, int64_t throttled_bytes, int64_t backlog_bytes);
-    /* Reads one partition. Runs on the partition's loop, after the checks of fetch_part_read(). */
+    /* Reads one partition. It runs on the event loop that owns the partition, after the checks of
+     * fetch_part_read(). */
     enum err (*read)(const struct fetch_read *read);
 };
 extern const struct fetch_kind fetch_by_consumer, fetch_by_follower;
@@ -130,16 +142,18 @@ int64_t fetch_consumer_max_bytes(const struct request *r, int64_t asked);
  * set. */
 bool fetch_selects_replicas(const struct serving_loop *owner);
 
-/* Initializes a part, which must be zeroed. */
+/* Initializes `part`, which is the state of one partition in a fetch. `part` must be zeroed before. */
 void fetch_part_init(struct fetch_part *part, struct slice topic, struct uuid topic_id, int32_t index);
 void fetch_part_ask(struct fetch_part *part, const struct FetchRequest_FetchPartition *in);
 bool fetch_parts_share_topic(const struct fetch_part *a, const struct fetch_part *b);
 /* Reads one partition of a fetch, and stores the results in read->part. `err` is the result of the caller's
- * lookup of read->partition. If part->err is E_PENDING afterwards, call partition_prepare() and then read
- * again. */
+ * lookup of read->partition. If part->err is E_PENDING afterwards, the partition's log isn't ready for
+ * reading: call partition_prepare(), and read again when that has completed. */
 void fetch_part_read(const struct fetch_read *read, enum err err);
-/* Finds the records from the part's fetch offset up to the offset `up_to`, but at most about `max_bytes`, and
- * stores them in part->records. For use in fetch_kind.read(). */
+/* Finds the partition's records from the fetch offset up to the offset `up_to`, but at most about
+ * `max_bytes`, and stores their file range in read->part->records. This is a helper for the implementations
+ * of fetch_kind.read(). */
 enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, int64_t max_bytes);
-/* Frees the part's records, if it has any, and subtracts them from the totals in `found`. */
+/* Frees the records that were found for this partition of a fetch, if there are any, and subtracts them from
+ * the totals in `found`. */
 void fetch_part_drop_records(struct fetch_part *part, struct heap *heap, struct fetch_found *found);

@@ -6,8 +6,9 @@
 #include "broker/api/records/fetch_session.h"
 
 struct fetch_division {
-    /* The bytes that the response will have, all of which are in the page cache, and how many of them count
-     * against the replication throttle and against the balancer's throttle. */
+    /* `bytes` is the records that the response will have, all of which are in the page cache. Of those,
+     * `throttled_bytes` count against the replication throttle, and `backlog_bytes` against the balancer's
+     * throttle. */
     int64_t bytes, throttled_bytes, backlog_bytes;
     /* True if the thread pool is reading more records from the disk. */
     bool has_cold;

@@ -22,9 +22,10 @@
 
 enum { FETCH_SESSION_INITIAL = 0, FETCH_SESSION_FINAL = -1 };
 enum {
-    /* The memory for the sessions of clients, which is divided among the loops. */
+    /* The memory for the fetch sessions of clients, which is divided among the broker's event loops. */
     FETCH_CLIENTS_BYTES = 64 << 20,
-    /* The memory for the sessions of followers on each loop; one connection may fetch 200,000 partitions. */
+    /* The memory for the fetch sessions of followers on each event loop. It is this large because one
+     * connection may fetch 200,000 partitions. */
     FETCH_FOLLOWERS_BYTES = 77 << 20,
 };
 
@@ -51,14 +52,15 @@ _Static_assert(sizeof(struct fetch_terms) == 48, "no padding, so that its bytes 
 struct fetch_session {
     int32_t id; /* 0 if the struct only serves one request without a session; it is then not in the cache */
     struct fetch_set set;
-    struct fetch_terms terms; /* the terms of the last request */
+    /* The values that decided the last request's reads. If they change, all partitions are read again. */
+    struct fetch_terms terms;
 
-    /* Only fetch_session.c uses these. */
+    /* Only fetch_session.c uses the remaining fields. */
     struct fetch_sessions *sessions;
     struct fetch_owner *owner;
     struct map partitions;
     size_t parts_bytes;
-    size_t bytes;  /* the session's total memory, as charged to its owner */
+    size_t bytes;  /* The session's total memory, as charged to the user who began the session. */
     int32_t epoch; /* the session epoch that the next request must have */
     bool by_id;
     bool busy; /* true while a request is in progress; a session serves one request at a time */
@@ -67,15 +69,16 @@ struct fetch_session {
     struct list lru;
 };
 
-/* Creates the cache of sessions for one loop; the broker has `loops` such loops. The loop's clients get an
- * equal share of the `slots`. The loop's followers get all `slots`, because each following broker has a
- * session on every loop. */
+/* Creates the cache of fetch sessions for one of the broker's `loops` event loops. `slots` is the broker's
+ * limit on the number of sessions. This loop may have slots / loops sessions of clients. It may also have
+ * `slots` sessions of followers, because each following broker has a session on every loop. */
 struct fetch_sessions *fetch_sessions_new(struct heap *h, uint64_t seed, int loops, int slots,
                                           size_t clients_bytes, int64_t eviction_ms);
-/* Ends all sessions, and then completes `call`. The loop's requests must have ended, and all serving loops
- * must run until `call` is completed. */
+/* Ends all fetch sessions of this event loop, and then completes the asynchronous call `call`. This loop's
+ * requests must have ended. All event loops that own partitions must keep running until `call` is
+ * completed. */
 void fetch_sessions_stop(struct fetch_sessions *s, struct msg *call);
-/* Call it after fetch_sessions_stop() has completed its call. */
+/* Frees the cache of fetch sessions. Call it after fetch_sessions_stop() has completed. */
 void fetch_sessions_drop(struct fetch_sessions *s);
 int fetch_sessions_count(const struct fetch_sessions *s);
 
@@ -94,9 +97,11 @@ void fetch_session_close(struct fetch_session *session);
 
 bool fetch_session_is_empty(const struct fetch_session *session);
 void fetch_session_activate_all(struct fetch_session *session);
-/* Sorts the list of active partitions into the session's order. */
+/* Sorts the partitions that may go into the response (session->set.active) into the session's order, in which
+ * the partitions that had records most recently come last. */
 void fetch_session_sort(struct fetch_session *session);
-/* Returns true if the response must contain this active partition, because it has records, an error or
- * changed offsets. Remembers what is sent, and deactivates the partition if another read would find nothing
- * new (part->is_idle). */
+/* Returns true if the Fetch response must contain the partition `part`, because it has records, an error or
+ * changed offsets. Without a session, the result is always true. The session remembers the offsets that are
+ * sent. If another read would find nothing new (part->is_idle), later requests skip the partition until it
+ * changes. */
 bool fetch_session_must_send(struct fetch_session *session, struct fetch_part *part, bool has_records);

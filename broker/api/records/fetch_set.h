@@ -24,24 +24,33 @@
 
 struct fetch_set {
     struct heap *heap;
-    /* True if the set lasts for several requests, so that its partitions are always watched for changes. */
+    /* True if the set belongs to a fetch session, and so lasts for several requests. Its partitions are then
+     * always watched for changes. */
     bool is_session;
-    /* The parts that may go into the next response, in the response's order (struct fetch_part.active). */
+    /* The partitions that may go into the next response, in the response's order. They are linked by
+     * fetch_part.active. */
     struct list active;
     int n_active;
-    int jobs;           /* the jobs that are reading records in the thread pool */
-    size_t shard_bytes; /* the memory of the shards */
+    int jobs; /* the jobs that are reading records in the thread pool */
+    /* The bytes of memory for the shards, which group the fetch's partitions by the event loop that owns
+     * them. */
+    size_t shard_bytes;
 
-    /* Only fetch_set.c uses these. */
+    /* Only fetch_set.c uses the remaining fields. */
     struct loop *home;
     struct fetch_shard *shards;
-    /* The shards, by the index of their serving loop; NULL while there is at most one shard. */
+    /* The groups of partitions ("shards"), by the index of the event loop that owns them. NULL while there is
+     * at most one shard. */
     struct fetch_shard **by_loop;
     const struct fetch_reader *reader; /* the sender of the current request */
-    int passes;                        /* how many passes over the partitions the current request has begun */
-    /* The calls to other loops that haven't returned; a pass is running while there are any. */
+    /* How many rounds of reading the partitions ("passes") the current request has begun. */
+    int passes;
+    /* How many calls to the partitions' event loops haven't returned yet. While there are any, a round of
+     * reading (a "pass") is running. */
     int calls;
-    struct list finished_jobs; /* the thread pool's jobs that have ended during a pass */
+    /* The thread pool's disk reads that have ended while the partitions' event loops were reading, and that
+     * wait to be handled. */
+    struct list finished_jobs;
     /* If true, the thread pool skips the set's queued jobs. This is the only field that the pool reads. */
     atomic_bool is_abandoned;
     struct msg begin;
@@ -51,40 +60,43 @@ struct fetch_set {
 };
 
 void fetch_set_init(struct fetch_set *set, struct heap *heap, bool is_session);
-/* Releases all partitions of the set. `closed` is called when the other loops and the thread pool no longer
- * use them, which may be inside this call. */
+/* Releases all partitions of the set. `closed` is called when the other event loops and the thread pool no
+ * longer use the set's partitions, which may be inside this call. */
 void fetch_set_close(struct fetch_set *set, void (*closed)(struct fetch_set *set));
 
 /* ---- parts ---- */
 
-/* Adds the part to set->active, unless it is there already. */
+/* Adds a partition of the fetch (`part`) to those that may go into the next response (set->active), unless it
+ * is there already. */
 void fetch_set_activate(struct fetch_set *set, struct fetch_part *part);
 void fetch_set_deactivate(struct fetch_set *set, struct fetch_part *part);
-/* Takes the part out of the set, and frees the part, now or later. `part` must point to the start of a heap
- * allocation. */
+/* Takes a partition of the fetch (`part`) out of the set, and frees `part`, now or later. `part` must point
+ * to the start of a heap allocation. */
 void fetch_set_forget(struct fetch_set *set, struct fetch_part *part);
 void fetch_set_place(struct fetch_set *set, struct fetch_part *part, struct serving_loop *owner);
-/* Makes the next pass read this part. The part must have been given a loop with fetch_set_place(). */
+/* Marks a partition of the fetch (`part`), so that the next fetch_set_read() reads it. fetch_set_place() must
+ * have assigned the partition to its event loop before. */
 void fetch_set_mark_unread(struct fetch_part *part);
 
 /* ---- a request ---- */
 
-/* Begins a request, and has the partitions' loops read the partitions for the first time. Until
- * fetch_set_end(), `on_event` is called whenever such a pass has ended, a job in the thread pool has ended,
- * or a watched partition has changed. */
+/* Begins a Fetch request, and asks the event loops that own the partitions to read them for the first time.
+ * Until fetch_set_end(), `on_event` is called whenever such a round of reading has ended, a disk read in the
+ * thread pool has ended, or a watched partition has changed. */
 void fetch_set_begin(struct fetch_set *set, struct loop *home, const struct fetch_reader *reader,
                      void (*on_event)(void *arg), void *arg);
-/* Ends the request, and drops the records that were found for all parts. */
+/* Ends the Fetch request, and drops the records that were found for all its partitions. */
 void fetch_set_end(struct fetch_set *set);
-/* Has the partitions' loops read again, if any part is unread or a watched partition has changed. Adds the
- * parts that have changed to set->active. */
+/* Asks the event loops that own the fetch's partitions to read those partitions that are unread or have
+ * changed. Adds the partitions that have changed to set->active, from which the response is built. */
 void fetch_set_read(struct fetch_set *set);
 bool fetch_set_is_reading(const struct fetch_set *set);
 bool fetch_set_has_unread(const struct fetch_set *set);
 struct fetch_found fetch_set_found(const struct fetch_set *set);
-/* Has the thread pool read the first `len` bytes of the part's range into the page cache, unless the pool is
- * doing that already. Afterwards part->warmed or part->err is set. If the range was only needed to search for
- * the records (fetch_records.is_search), the part is marked as unread. */
+/* Asks the thread pool to load a partition's records into the page cache: the first `len` bytes of the file
+ * range in part->records. Does nothing if the pool is already doing that. When the pool has finished,
+ * part->warmed or part->err is set. If the bytes were only needed to search for the records
+ * (fetch_records.is_search), the partition is marked to be read again. */
 void fetch_set_warm(struct fetch_set *set, struct fetch_part *part, size_t len);
 /* Makes the thread pool skip the set's queued reads, because nobody needs these records any more. */
 void fetch_set_abandon_jobs(struct fetch_set *set);

@@ -5,6 +5,6 @@
 #pragma once
 #include "broker/api/records/fetch_part.h"
 
-/* Returns the observer that checks the records of `part` while they are sent. The observer lives in the
- * request's arena. */
+/* Returns a callback object that checks the CRCs of one partition's batches (`part`) while TLS copies them
+ * for sending. The object is allocated from the request's arena. */
 struct part_observer *fetch_tls_observer(struct request *r, const struct fetch_part *part);

@@ -8,7 +8,7 @@
 
 struct new_leaders {
     struct request *request;
-    struct cluster_view cluster; /* filled by the first new_leaders_look_up() */
+    struct cluster_view cluster; /* The cluster's brokers. The first new_leaders_look_up() fills this in. */
     const struct node_view **v;  /* the leaders that the response names, each once */
     int n;
 };
@@ -22,7 +22,8 @@ struct new_leader {
  * if the leader is unknown, fenced, not on the request's listener, or this broker itself. */
 struct new_leader new_leaders_look_up(struct new_leaders *l, const struct uuid *topic_id, int32_t partition);
 
-/* Fills the field node_endpoints of a response. */
+/* Fills `array`, which is the field node_endpoints of a response, with the addresses of the leaders that
+ * new_leaders_look_up() has collected in `l`. */
 #define NEW_LEADERS_FILL(l, type, array)                                                                     \
     do {                                                                                                     \
         PROTO_ARRAY_NEW(&(l)->request->arena, type, array, (l)->n);                                          \

@@ -55,6 +55,6 @@ void produce_batches_add(struct produce_batches *b, struct produce_batch *batch)
 void produce_batch_require_schemas(struct produce_batches *b, struct produce_batch *batch,
                                    const struct image_topic *topic, const bool fields[RECORD_FIELDS]);
 void produce_batches_check(struct produce_batches *b);
-/* Frees the recompressed copy of a batch, once the batch has been appended or refused. May be called on any
- * loop, and more than once. */
+/* Frees the recompressed copy of a batch, once the batch has been appended or refused. This function may be
+ * called on any event loop, and more than once. */
 void produce_batch_drop(const struct request *r, struct produce_batch *batch);

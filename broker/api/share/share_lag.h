@@ -5,7 +5,8 @@
 
 struct share_lags {
     struct heap *heap;
-    struct channel *to_leaders; /* NULL after share_lags_stop() */
+    /* The connections to the partitions' leaders. NULL after share_lags_stop(). */
+    struct channel *to_leaders;
 };
 
 struct share_lags *share_lags_new(struct net_loop *net);

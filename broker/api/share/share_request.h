@@ -17,7 +17,9 @@
 #include "broker/services/share/leader/share_session.h"
 
 struct share_part {
-    struct scatter_item item; /* has an error if the partition was refused on the request's loop */
+    /* Identifies the partition and its event loop. It has an error if the request's checks have already
+     * refused the partition. */
+    struct scatter_item item;
     struct share_ticket ticket;
     /* True if the request has acknowledgements for this partition, whether they are valid or not. */
     bool has_acks;
@@ -26,30 +28,37 @@ struct share_part {
 struct share_request {
     /* The handler sets the fields from here to `fill_response`, and zeroes the others. */
     struct request *r;
-    /* The arguments for the share session. The handler sets all but `added`, and may give `forgotten` in any
-     * order. */
+    /* The arguments for looking up and updating the member's share session. The request's handler sets all
+     * fields but `added`. The partitions in `forgotten` needn't be sorted. */
     struct share_session_call session;
     bool renews;
     /* How much the request may fetch; with a budget of no records, it fetches nothing. */
     struct share_budget budget;
-    struct acquisition terms; /* the handler sets only `batch_size` and `is_exact` */
+    /* How records are to be acquired (locked) for the member. The request's handler sets only `batch_size`
+     * and `is_exact`. */
+    struct acquisition terms;
     int32_t max_wait_ms;
     /* Called at the end to fill the response. q->session.err is the error of the whole request. */
     void (*fill_response)(struct share_request *q);
 
-    /* When fill_response() runs, the parts are sorted, and each partition appears once. */
+    /* The request's partitions. When fill_response() runs, they are sorted, and each partition appears
+     * once. */
     VECTOR(struct share_part *) parts;
 
     /* private */
     struct scatter *scatter;
-    /* One for each serving loop, in the order in which the loops acquire records. */
+    /* The request's work on each event loop that owns some of its partitions, in the order in which those
+     * loops acquire records. */
     VECTOR(struct loop_operation *) loops;
     int next_turn;
     struct timer timer;
-    /* True while a call to another loop is under way, and after the operations have ended. */
+    /* True while the request waits for a call to another event loop, and once the request is finishing. The
+     * request then takes no further step on a timeout or on new records. */
     bool is_away;
-    bool may_wait;    /* true if the request may wait for records */
-    bool is_last_try; /* true during the last round in which the loops acquire records */
+    bool may_wait; /* true if the request may wait for records */
+    /* True during the last round in which the partitions' event loops acquire records, after which the
+     * request waits no longer. */
+    bool is_last_try;
     atomic_bool is_abandoned;
 };
 

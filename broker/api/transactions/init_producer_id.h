@@ -9,9 +9,9 @@ void producer_ids_drop(struct producer_ids *ids);
 /* Requests the first block of producer ids now, so that the first producer needn't wait for it. */
 void producer_ids_prefetch(struct producer_ids *ids);
 
-/* A wait for a new producer id, for producer_id_take(). `done` runs on the same loop: at once, or when the
- * controller has responded. `err` is E_COORDINATOR_NOT_AVAILABLE if the controller has allocated no new block
- * of ids. */
+/* A pending request for a new producer id, to pass to producer_id_take(). `done` gets the id on the caller's
+ * event loop: at once, or when the controller has allocated a new block of ids. `err` is
+ * E_COORDINATOR_NOT_AVAILABLE if the controller has allocated no new block. */
 struct producer_id_wait {
     struct list link;
     void (*done)(struct producer_id_wait *w, enum err err, int64_t id);

@@ -29,8 +29,8 @@ struct log_env_config {
     /* Sync each segment before the next segment is created, so that a power cut leaves no gap between them.
      * Can't be combined with `never_wait`. */
     bool syncs_before_roll;
-    /* Don't write a message when a log directory fails. The environment's owner writes it, from
-     * log_dir.why. */
+    /* Don't write a message to the server's log when a log directory fails. The code that has created the
+     * environment then writes that message itself, from log_dir.why. */
     bool silent;
     /* An append that would leave fewer free bytes than this on the disk gets E_FULL. 0 means no limit. */
     int64_t keep_free;
@@ -49,8 +49,9 @@ struct log_env_config {
     /* Called when records were saved to a new weir-set-aside file (set_aside.h) in the log directory `dir`.
      * It runs on the thread that is using the log. May be NULL. */
     void (*set_aside)(void *arg, const char *dir);
-    /* Only with `never_wait`. Asks the environment's owner to run log_reindex() on this log, because reads
-     * return E_PENDING until that has run. The callback returns false if log_reindex() won't run. */
+    /* Only with `never_wait`. A callback that asks the caller to run log_reindex() for this log on another
+     * thread, for example to rebuild a wrong index. Reads return E_PENDING until log_reindex() has run. The
+     * callback returns false if log_reindex() won't run. */
     bool (*needs_reindex)(void *arg, struct log *log);
     /* Called when more offsets of a loaded log are found damaged (log_damage()). It runs inside calls such as
      * log_read(), but never while another thread has the log (lend.h). May be NULL. */
@@ -62,7 +63,7 @@ struct log_counters {
         reconfigurations;
 };
 struct log_env *log_env_new(const struct log_env_config *config);
-void log_env_drop(struct log_env *env); /* close all its logs first */
+void log_env_drop(struct log_env *env); /* Frees the environment. Close all its logs first. */
 void log_env_set_producer_expiration(struct log_env *env, int64_t ms);
 /* Returns the environment's state for the log directory at `path`. The same path always gives the same
  * object. */
@@ -74,8 +75,8 @@ const struct log_counters *log_env_counters(const struct log_env *env);
 /* Closes the files that haven't been used for a while. Returns the wall-clock time at which to call it again,
  * or INT64_MAX if no file is open. */
 int64_t log_env_close_idle(struct log_env *env, int64_t now_ms);
-/* Like log_env_close_idle(), but also removes the files of deleted segments and logs whose
- * file.delete.delay.ms has passed. A serving loop has the thread pool remove those files instead
- * (dir/removals.h). */
+/* Closes the files that haven't been used for a while, and removes the files of deleted segments and logs
+ * whose file.delete.delay.ms has passed. Returns the wall-clock time at which to call it again. A serving
+ * loop has the thread pool remove those files instead (dir/removals.h). */
 int64_t log_env_run_due(struct log_env *env, int64_t now_ms);
 int log_env_files_open(const struct log_env *env);

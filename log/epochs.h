@@ -39,13 +39,16 @@ struct epoch_end {
 void epochs_init(struct epochs *e, struct heap *h);
 void epochs_drop(struct epochs *e);
 
-/* Records that `epoch` begins at offset `start`, and removes conflicting rows. Returns false if nothing changed. */
+/* Records that `epoch` begins at the offset `start`, and removes the stored epochs that contradict that.
+ * Returns false if nothing changed. */
 bool epochs_assign(struct epochs *e, int32_t epoch, int64_t start);
-/* Removes the rows that start at or after `end`, the log's end after a truncation. Returns false if nothing changed. */
+/* Removes the epochs that start at or after `end`, the log's end after a truncation. Returns false if nothing
+ * changed. */
 bool epochs_truncate_end(struct epochs *e, int64_t end);
 /* Removes the epochs that end at or before the new log start offset `start`. The first remaining epoch then begins there. */
 bool epochs_truncate_start(struct epochs *e, int64_t start);
-/* Adds the rows of `more` to `e`. If two rows conflict, the row with the lower start offset stays. */
+/* Adds the epochs of `more` to `e`. If two entries contradict each other, the entry with the lower start
+ * offset stays. */
 void epochs_merge(struct epochs *e, const struct epochs *more);
 
 bool epochs_are_equal(const struct epochs *a, const struct epochs *b);
@@ -56,6 +59,8 @@ int32_t epochs_at(const struct epochs *e, int64_t offset);
  * older than all known ones is returned as it is, with the start of the first known one. A newer epoch is unknown. */
 struct epoch_end epochs_end_of(const struct epochs *e, int32_t epoch, int64_t log_end);
 
-/* Loads the file. Returns E_NOENT if it is missing and E_MALFORMED if it can't be parsed. `e` is empty after any error. */
+/* Loads the file leader-epoch-checkpoint from the partition directory `dir` into `e`. Returns E_NOENT if the
+ * file is missing, and E_MALFORMED if it can't be parsed. `e` is empty after any error. */
 enum err epochs_load(struct epochs *e, struct io *io, const char *dir);
-void epochs_encode(const struct epochs *e, struct bytes *out); /* writes the file's text to `out` */
+/* Writes the text of leader-epoch-checkpoint to `out`. */
+void epochs_encode(const struct epochs *e, struct bytes *out);

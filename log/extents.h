@@ -7,7 +7,8 @@
 struct extent {
     int64_t base, end; /* `end` is the next segment's base offset, or the log's end */
     int64_t size;
-    int64_t max_timestamp; /* -1 if the segment has no timestamp, or hasn't been scanned yet */
+    /* -1 if the segment has no timestamp, or if its batches haven't been read yet to find it. */
+    int64_t max_timestamp;
 };
 struct extents {
     VECTOR(struct extent);

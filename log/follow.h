@@ -46,14 +46,16 @@ struct follow_source {
     /* The records before this offset were deleted on purpose. It equals log.start, unless the log is
      * unverified (manifest.h): such a log may have lost its first files, so this offset may be lower. */
     int64_t confirmed_start;
-    /* Up to this offset, the source knows its offsets and epochs only from an unverified disk, so followers
-     * must not truncate because of them. -1 if followers may rely on the whole log. */
+    /* Up to this offset, the leader knows its offsets and epochs only from files that no manifest shows to be
+     * complete. So followers must not truncate because of a difference below this offset. -1 if followers may
+     * rely on the whole log. */
     int64_t unverified_end;
     /* The offsets of a tiered partition that only the bucket has: from the partition's start offset to the
      * local log's. Usually empty. */
     struct offset_range offloaded;
-    /* The leader epoch of the record just before the local log's start, or else that of the record at the
-     * start. It is used if the log lacks the epochs of the `offloaded` offsets. */
+    /* The leader epoch of the record just before the local log's start offset, or else the epoch of the
+     * record at that offset. It is used if the log doesn't know the leader epochs of the records that only
+     * the bucket has. */
     int32_t epoch_at_start;
 };
 
@@ -70,7 +72,8 @@ enum follow_verdict {
 struct follow_answer {
     enum follow_verdict verdict;
     int32_t leader_epoch;
-    /* The source's start offset, or -1 if it isn't known: Kafka sends no offsets with an error. */
+    /* The start offset of the log that the replica copies from, or -1 if it isn't known: Kafka sends no
+     * offsets with an error. */
     int64_t start;
     /* Only with FOLLOW_DIVERGES: the last leader epoch that both logs may share, and the offset at which that
      * epoch ends in the source's log. */
@@ -94,9 +97,10 @@ struct follow_answer follow_answer(const struct follow_source *source, int64_t o
 struct follow_replica {
     struct log_claim log;
     int64_t hw;
-    /* The result of follow_confirmed_end(): up to this offset, the log is known to be what the replica has
-     * copied from its last leader. A difference after this offset may be the fault of the replica's own disk,
-     * and so doesn't show that committed records were lost. */
+    /* Up to this offset, the replica's log is known to be what the replica has copied from its last leader
+     * (see follow_confirmed_end()). If the log differs from a new leader's log only after this offset, the
+     * replica's own disk may be at fault. Such a difference therefore doesn't show that committed records
+     * were lost. */
     int64_t vouched_end;
     /* The epoch of the last leader that is known to have been elected uncleanly, or 0 if there is none. */
     int32_t unclean_epoch;
@@ -111,7 +115,7 @@ enum follow_action {
     FOLLOW_TRUNCATE,
     FOLLOW_RESTART,   /* remove all records, and restart the log at follow_step.offset */
     FOLLOW_ASK_START, /* ask the source for its start offset, and then decide again */
-    FOLLOW_WAIT       /* the answer allows no step; ask again later */
+    FOLLOW_WAIT       /* the leader's answer lets the replica do nothing now; ask again later */
 };
 
 struct follow_step {
@@ -119,7 +123,8 @@ struct follow_step {
     int64_t offset;        /* the new start offset, or where to truncate or restart the log */
     bool sets_aside;       /* save a copy of the records that this step removes (set_aside.h) */
     int64_t committed_end; /* the removed records before this offset count as committed */
-    /* The removed records before this offset are in the bucket, so no copy of them is set aside. */
+    /* Of the records that this step removes, those before this offset are in the bucket. So the replica
+     * needn't save a copy of them. */
     int64_t saved_end;
     /* Only with FOLLOW_RESTART: the records before `offset` aren't deleted, but exist in the bucket
      * (past.h). */
@@ -129,35 +134,41 @@ struct follow_step {
 };
 
 struct follow_step follow_decide(const struct follow_replica *replica, const struct follow_answer *answer);
-/* Returns the FOLLOW_RESTART step for a replica of a tiered partition whose log doesn't continue the records
- * in the bucket, which `past` describes. The replica restarts at past->end. */
+/* Returns the step that empties a replica's log and restarts it at past->end (FOLLOW_RESTART). It is for a
+ * replica of a tiered partition whose local log doesn't continue the records in the bucket. `past` has the
+ * end offset, the leader epochs and the producer state of those records. */
 struct follow_step follow_decide_for_past(const struct follow_replica *replica, const struct log_past *past);
 
 /* ---- the "entry": the leader epochs that a replica has stored when it began to follow a leader ----
  * After a crash, the entry shows which part of the log is that leader's (dir/epoch_journal.h,
  * broker/data/replica/followed_epoch.c). */
 
-/* Builds in `out` the leader epochs that a follower stores for its current leader (dir/epoch_journal.h). The
- * log must agree with the leader's log, and have all records of the epochs before `leader_epoch`. The entry
- * reaches back far enough to stay usable if the log is later cut down to `kept_end`. */
+/* Fills `out` with the leader epochs that a follower stores on disk when it begins to follow a leader
+ * (dir/epoch_journal.h), so that it can check its log after a crash. `out` gets the log's epochs from that of
+ * the record before `kept_end` up to `leader_epoch`. So the stored epochs stay usable if the log is later
+ * truncated to `kept_end`. The log must agree with the leader's log, and have all records of the epochs
+ * before `leader_epoch`. */
 void follow_make_entry(struct log_claim log, int32_t leader_epoch, int64_t kept_end, struct epochs *out);
 /* Compares the log's leader epochs with `entry`, the epochs that the replica has stored for its last leader.
  * Returns the offset up to which they agree, so that the log is a part of that leader's log. Returns
  * log.start if the entry confirms nothing. */
 int64_t follow_confirmed_end(struct log_claim log, const struct epochs *entry);
-/* True if the stored leader epochs in `entry` should be written anew, because a new entry for the same leader
- * would confirm more of the log. That happens in a copy of a compacted log, where an epoch may begin later
- * than the entry expected. */
+/* True if `entry`, the leader epochs that a follower has stored on disk for its leader, should be written
+ * anew, because a new entry for the same leader would confirm more of the log. That happens in a copy of a
+ * compacted log, where an epoch may begin later than the entry expected. */
 bool follow_entry_is_outdated(struct log_claim log, const struct epochs *entry);
-/* No checksum covers the leader epochs of `tail`, the batches that recovery has found beyond the manifest
- * (manifest.h, rule 8). One flipped bit there could make a diverged log look like the source's log. So a
- * replica first "probes": it fetches from the start of each epoch that its stored epochs, `entry`, don't
- * confirm, and compares the batches. Returns the first offset to probe, or -1 if no probe is needed. */
+/* Returns the first offset from which a replica must fetch its own batches again, to compare them with the
+ * leader's batches (a "probe"). Returns -1 if no probe is needed.
+ * The reason: no checksum covers the leader epochs of `tail`, the batches that recovery has found beyond the
+ * manifest (manifest.h, rule 8). One flipped bit there could make a diverged log look like the leader's log.
+ * So the replica probes from the start of each epoch that `entry`, its epochs stored on disk, doesn't
+ * confirm. */
 int64_t follow_probe_end(struct log_claim log, const struct epochs *entry, struct offset_range tail);
-/* Compares the `batches` that a probe has fetched from the source (see follow_probe_end()) with the replica's
- * log. The returned step truncates at the first batch whose leader epoch differs in the two logs, or whose
- * CRC differs from that of the replica's last batch. `last_crc` is that CRC, or 0 if it isn't known. One
- * wrong epoch can hide only one wrong batch, because the source rejects the epochs after that batch. */
+/* Compares the replica's log with `batches`, which the replica has fetched again from its leader in order to
+ * check its own batches (see follow_probe_end()). The returned step truncates at the first batch whose leader
+ * epoch differs in the two logs, or whose CRC differs from that of the replica's last batch. `last_crc` is
+ * that CRC, or 0 if it isn't known. One wrong epoch can hide only one wrong batch, because the leader rejects
+ * the epochs after that batch. */
 struct follow_step follow_decide_after_probe(const struct follow_replica *replica,
                                              const struct follow_answer *answer, struct slice batches,
                                              uint32_t last_crc);

@@ -15,6 +15,7 @@
 
 struct log_env *log_env_fork(struct log_env *env);
 struct log *log_lend(struct log *log, struct log_env *fork);
-/* Takes back the logs that were lent to `fork`, and frees `fork`. The original environment also takes over
- * the files that wait for removal, and learns of a log directory that has failed or filled up meanwhile. */
+/* Takes back the logs that log_lend() has handed to another thread, and frees `fork`, that thread's temporary
+ * environment. The original environment also takes over the files that wait for removal, and learns of a log
+ * directory that has failed or filled up meanwhile. */
 void log_env_join(struct log_env *fork);

@@ -63,7 +63,8 @@ void log_config_init(struct log_config *c); /* fills `c` with Kafka's defaults *
 
 /* ---- open, close ---- */
 struct log_start {
-    struct manifest_tip tip; /* the log's last log_manifest_tip(), as saved in the checkpoint */
+    /* The log's end and its last segment's checksums (log_manifest_tip()), from the last checkpoint. */
+    struct manifest_tip tip;
     /* `recovery_point` and `start` are used only if the log has no manifest (manifest.h). */
     int64_t recovery_point; /* from the checkpoint file; 0 if it is unknown */
     /* The log start offset from the checkpoint file. With -1, the log starts at its first segment's base
@@ -72,7 +73,8 @@ struct log_start {
     /* The high watermark from the checkpoint file. Transaction markers after it may not be replicated yet. */
     int64_t hw;
     /* True for the metadata log. Other nodes rely on the synced records of that log. So recovery may truncate
-     * only an incomplete last append, and fails unless the log reaches the offset `synced`. */
+     * only an incomplete last append, and fails if the log ends before the offset in the next field,
+     * `synced`. */
     bool is_metadata;
     int64_t synced;
     /* True if the directory may be left over from a deleted topic of the same name. The directory's offsets
@@ -111,8 +113,9 @@ struct log *log_new_like(const struct log *log, struct log_dir *dir, const char 
                          const struct log_config *config);
 enum err log_load(struct log *log, const struct log_start *from);
 bool log_is_loaded(const struct log *log);
-/* Does in advance the work for which the next append would have to wait for the disk. Above all, it creates
- * the partition's directory and the first segment. */
+/* Does in advance the work for which the next append would have to wait for the disk. For a new log, it
+ * creates the partition's directory and the first segment. Otherwise it loads what appends need from the
+ * active segment's files. */
 enum err log_prepare_appends(struct log *log);
 bool log_is_prepared(const struct log *log);
 /* log_finish() prepares up to FINISH_MAX logs for a clean shutdown: it syncs everything and writes producer
@@ -123,7 +126,7 @@ enum err log_finish(struct log *const *v, int n);
 enum err log_close(struct log *log); /* calls log_finish() unless the log is offline, and frees the log */
 void log_abandon(struct log *log);   /* frees the log without syncing */
 /* Truncates the records that were appended since the last successful sync. Call it after a sync has failed.
- * Otherwise the next process would read those records from the page cache, without knowing that they aren't
+ * Otherwise a restarted broker would read those records from the page cache, without knowing that they aren't
  * on disk. */
 void log_truncate_unsynced(struct log *log);
 /* Deletes the log, and frees `log`. The partition's directory is renamed at once, and the rename is synced.
@@ -195,9 +198,9 @@ const struct ranges *log_damage(const struct log *log);
  * a batch with a wrong CRC. The call is ignored while another thread has the log (lend.h). */
 void log_note_damage(struct log *log, struct offset_range r);
 /* Creates the partition's directory again if it has vanished from the disk. All records then count as
- * damaged. This call waits for the disk, so a thread that has borrowed the log (lend.h) makes it before its
- * other work. A serving loop that finds the directory missing asks for log_reindex(), which calls this
- * function. Until then, the loop's calls return E_PENDING or E_FULL. */
+ * damaged. This call waits for the disk, so a thread to which the log is handed (lend.h) makes it before its
+ * other work. A serving loop that finds the directory missing has another thread run log_reindex(), which
+ * calls this function. Until then, the serving loop's calls on this log return E_PENDING or E_FULL. */
 enum err log_restore_dir(struct log *log);
 
 /* ---- append ---- */
@@ -229,8 +232,9 @@ struct log_append {
     /* The producer has sent this batch before. Nothing was appended, and the offsets are those of the
      * original. */
     bool duplicate;
-    /* The caller must sync the log before it acknowledges this append. Either log_flush_due() is true, or the
-     * next roll of a segment needs the sync (append.c). */
+    /* The caller must sync the log before it acknowledges this append. Either log_flush_due() is true, for
+     * example because of flush.messages, or the log can't roll its active segment before that sync
+     * (append.c). */
     bool flush_due;
 };
 /* Appends the batches in a->bytes, and sets the result fields of `a`. Returns:
@@ -254,9 +258,9 @@ enum err log_append(struct log *log, struct log_append *a);
  * is cut at the start of that batch or part. `offset` must not be below log_start(); use log_restart_at() for
  * that. */
 enum err log_truncate(struct log *log, int64_t offset);
-/* Deletes all records, so that the next append is at `offset`. A log that is unverified (manifest.h) stays
- * unverified, because the caller may have taken `offset` from this log's own start offset, which may be
- * wrong. */
+/* Deletes all records, so that the next append is at `offset`. A log that is unverified (no manifest shows it
+ * to be complete) stays unverified, because the caller may have taken `offset` from this log's own start
+ * offset, which may be wrong. */
 enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms);
 /* Advances the end offset to `offset` without appending. Used when copying a log whose last offsets no longer have records. */
 enum err log_skip_to(struct log *log, int64_t offset, int64_t now_ms);

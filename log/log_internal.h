@@ -20,7 +20,8 @@ struct log_file {
     struct list link;
     struct segment *segment;
     enum segment_file kind;
-    bool is_verified; /* aborted_verify() has checked this .txnindex since it was opened */
+    /* aborted_verify() has compared this .txnindex file with the manifest since the file was opened. */
+    bool is_verified;
     struct file *file;
     int64_t used_ms;
 };
@@ -41,7 +42,7 @@ struct log_env {
     struct io *io;
     struct heap *heap;
     uint64_t seed;
-    int64_t now_ms;    /* the wall clock, as of the last call */
+    int64_t now_ms;    /* the wall-clock time, as the last call that passed a time has given it */
     struct list files; /* least recently used first */
     int files_n;
     int64_t released_ms; /* when the buffers of idle segments were last freed */
@@ -73,7 +74,7 @@ struct log_env {
  *
  * A log may fail in any state, and so may its directory. It then keeps its state, which says what is left to close or to delete. */
 enum log_state {
-    LOG_UNLOADED, /* the log's files haven't been read. The log is empty, and writes nothing */
+    LOG_UNLOADED, /* the log's files haven't been read yet, so the log is empty, and writes nothing */
     LOG_LOADING,  /* inside log_load() */
     LOG_OPEN,
     LOG_LENT, /* Another thread has the log's segments and files. Only the accessors work (lend.h). */
@@ -89,7 +90,7 @@ struct log_lent {
     int64_t size;
 };
 
-/* Bits for what else needs a sync, besides the segment files. */
+/* Bits that say which directories and small files of a log need a sync, besides the segment files. */
 enum log_dirty {
     DIRTY_NAMES = 1,  /* the partition's directory */
     DIRTY_PARENT = 2, /* the log directory */
@@ -100,37 +101,39 @@ enum log_dirty {
  * restarts. */
 struct log_damage {
     struct ranges ranges; /* the damaged offsets; see log_damage() */
-    /* A repair has put batches back into the log from the next two offsets on. Each is INT64_MAX if no work
-     * is left. */
-    int64_t reindex_from; /* the producer state and .txnindex lack the repaired batches from here on */
-    int64_t compact_from; /* compaction hasn't seen the repaired batches from here on */
+    /* `reindex_from` and `compact_from` note the work that is left after a repair has put batches back into
+     * the log. Each is INT64_MAX if no such work is left. */
+    int64_t reindex_from; /* the producer state and .txnindex lack the repaired batches from this offset on */
+    int64_t compact_from; /* compaction hasn't seen the repaired batches from this offset on */
 
     /* Before this offset, the log may have missed tombstones that its leader has already removed; 0 if it has
      * missed none (clean/purges.h). */
     int64_t missed_purges_below;
-    /* How many repairs were installed since the process started. The copy that a move to another directory
-     * makes has the number of its original. */
+    /* How many repairs of this log were installed since the process started. When the log moves to another
+     * directory, the new copy takes this number from the original log. */
     uint32_t repairs;
 };
 
 /* What a log keeps in memory about its manifest, the file that says what its segments must contain
  * (manifest.h). */
 struct log_manifest {
-    /* The log's end as of the last full sync. The records that it describes are on disk, and so is the
-     * manifest file that it supplements. */
+    /* The log's end offset and the active segment's checksums as of the last full sync (LOG_SYNC_ALL). The
+     * records up to that end are on disk, and so is the manifest file that describes the earlier segments. */
     struct manifest_tip tip;
     int64_t generation;    /* the number of the last manifest file whose writing has begun */
-    int64_t described_end; /* no manifest or tip describes records beyond this offset */
-    /* Recovery would drop some records before this offset unless a manifest describes them (manifest.h, rule
-     * 7). */
+    int64_t described_end; /* no manifest file or checkpoint on disk describes records beyond this offset */
+    /* The manifest must be written up to at least this offset. Otherwise recovery would drop some records
+     * before this offset, because they follow a gap or a falling leader epoch (manifest.h, rule 7). */
     int64_t required_end;
     struct offset_range recovered_tail;
     int64_t purged_below; /* the log lacks no tombstone or marker from this offset on (clean/purges.h) */
-    uint16_t amendments;  /* see log_amendments(); not saved on disk */
-    uint8_t n_writers;    /* how many running syncs are writing a manifest file */
-    uint8_t past;         /* enum past_state */
-    uint8_t doubt;        /* enum log_doubt */
-    bool may_compact;     /* compaction is allowed although the log is unverified; not saved on disk */
+    /* How many repairs may have changed the log's batches (log_amendments()); not saved on disk. */
+    uint16_t amendments;
+    uint8_t n_writers; /* how many running syncs are writing a manifest file */
+    uint8_t past;      /* enum past_state: whether earlier records exist only in the bucket (past.h) */
+    uint8_t doubt;     /* enum log_doubt: why the log isn't known to be complete, if it isn't */
+    /* Compaction is allowed although the log isn't known to be complete; not saved on disk. */
+    bool may_compact;
     bool compacted;
     bool dirty; /* the next LOG_SYNC_ALL has to write the manifest file */
 };
@@ -158,9 +161,10 @@ struct log {
     enum log_state state : 3;
     bool has_failed : 1;
     /* What log_load() was told, or has found. */
-    bool is_metadata : 1;      /* this is the metadata log; see struct log_start */
-    bool from_kafka : 1;       /* Kafka has used this log's log directory at some time (dir.h) */
-    bool producers_missed : 1; /* see log_producers_incomplete() */
+    bool is_metadata : 1; /* this is the metadata log; see struct log_start */
+    bool from_kafka : 1;  /* Kafka has used this log's log directory at some time (dir.h) */
+    /* The producer state may lack batches, because the log was damaged when it was loaded. */
+    bool producers_missed : 1;
     /* What has yet to be written or synced to the disk. */
     bool dir_exists : 1;   /* the partition directory exists */
     bool epochs_dirty : 1; /* the next LOG_SYNC_ALL has to write leader-epoch-checkpoint */
@@ -185,8 +189,9 @@ static inline struct segment *log_active(const struct log *log)
 {
     return log->segments_n ? log->segments[log->segments_n - 1] : NULL;
 }
-/* True if the segment's manifest row (s->row) can be used to check its batches. That isn't so for a segment
- * that hasn't been scanned yet, nor in the metadata log, which has no manifest. */
+/* True if s->row has checksums against which the segment's batches can be checked. It has none if the
+ * segment's batches have never been read to compute them. Nor has it any in the metadata log, which has no
+ * manifest. */
 static inline bool segment_has_row(const struct segment *s)
 {
     return !s->unscanned && !s->log->is_metadata;
@@ -225,8 +230,8 @@ void log_leave_owner(struct log *log);
  * another log's producer state. */
 void log_count_transactions(struct log *log);
 bool log_may_open_transaction(const struct log *log);
-/* Evicts producers if the logs of `env` have more than their memory limit allows. Call it for each new
- * producer. */
+/* Counts one new producer, and evicts producers if the logs of `env` have more producers than their memory
+ * limit allows. Call it for each new producer. The limit is checked only once in many calls. */
 void log_evict_excess_producers(struct log_env *env);
 /* The limits of append.c and owners.c. */
 enum {
@@ -240,11 +245,11 @@ enum {
 enum err log_roll(struct log *log, int64_t base, int64_t now_ms);
 /* Begins a new segment at the log's end, and syncs the whole log. It waits for the disk. */
 enum err log_roll_durably(struct log *log);
-/* Does the sync that must precede a roll, if one is needed: above all that of the first segment's directory
- * entry. */
+/* Does the sync that is needed before the log can begin a new segment, if there is any. Usually that is the
+ * sync of the partition's directory, so that a power cut can't lose the first segment's file. */
 enum err log_prepare_roll(struct log *log);
-/* True if the active segment may have to be rolled before the next checkpoint. It is asked for a log's first
- * segment. */
+/* True if the active segment may have to be rolled before the next checkpoint, by its size or its age. A log
+ * that has only its first segment uses this to do the sync that the roll needs in advance. */
 bool log_roll_is_near(const struct log *log);
 /* Renames the segment's files to .deleted, schedules their removal after file.delete.delay.ms, and frees the segment. */
 enum err log_segment_drop(struct log *log, struct segment *s, int64_t now_ms);
@@ -255,8 +260,8 @@ enum err log_segment_drop(struct log *log, struct segment *s, int64_t now_ms);
 enum { REMOVALS_MAX = 8192 };
 void log_remove_segment_later(struct log *log, const struct segment *s, int64_t now_ms);
 void log_remove_directory_later(struct log *log, char *path, int64_t now_ms);
-/* Moves the pending file removals of `dir`, a log directory of the temporary environment `fork`, to the
- * environment that it was forked from. */
+/* Moves the files that wait for removal in the log directory `dir` from `fork`, another thread's temporary
+ * environment (lend.h), to the original environment. */
 void log_removals_pass_home(struct log_env *fork, struct log_dir *dir);
 /* Returns the copy of the log directory `dir` that belongs to the temporary environment `fork` (lend.h). */
 struct log_dir *log_fork_dir(struct log_env *fork, const struct log_dir *dir);
@@ -287,8 +292,8 @@ typedef enum err (*log_batch_fn)(struct log *log, const struct batch_view *v, vo
 enum err log_visit_headers(struct log *log, int64_t from,
                            bool (*needs_batch)(const struct log *log, const struct batch_view *v),
                            log_batch_fn each, void *arg);
-/* Rebuilds the producer state from the newest snapshot and the batches after it. Rewrites the .txnindex rows of the markers from offset
- * `rewrite_from` on. */
+/* Rebuilds the producer state from the newest snapshot and the batches after that snapshot. It also rewrites
+ * the .txnindex entries of the transaction markers from the offset `rewrite_from` on. */
 enum err log_producers_rebuild(struct log *log, int64_t rewrite_from);
 /* Syncs the .txnindex files whose entries before the recovery point were rewritten. Ordinary syncs would miss
  * those files, because they begin at the recovery point. */
@@ -320,26 +325,31 @@ int64_t log_batches_end(const struct log *log, uint32_t i);
 /* True if recovery would accept the batch `v` after the offset `end` even if no manifest describes the batch:
  * it leaves no gap, and its leader epoch doesn't fall. */
 bool log_is_continued_by(const struct log *log, int64_t end, const struct batch_view *v);
-/* Makes the next sync write the manifest, because recovery wouldn't reach the offset `end` without it. */
+/* Makes the next sync write the manifest. Without that manifest, recovery after a crash would cut the log off
+ * before the offset `end`, for example at a gap. */
 void log_require_manifest(struct log *log, int64_t end);
-bool log_manifest_is_required(const struct log *log); /* true if any sync has to write the manifest */
-bool log_manifest_is_due(const struct log *log);      /* true if a LOG_SYNC_ALL has to write it */
-/* Describes the log's present end, which a sync that begins now will make durable. */
+/* True if the next sync, even a LOG_SYNC_DATA, has to write the manifest. */
+bool log_manifest_is_required(const struct log *log);
+/* True if the next LOG_SYNC_ALL has to write the manifest. */
+bool log_manifest_is_due(const struct log *log);
+/* Returns a description of the log's present end (a tip): the active segment's size and checksums, and the
+ * newest producer snapshot. A sync that begins now makes that state durable. */
 struct manifest_tip log_current_tip(const struct log *log);
 /* Encodes the log's next manifest file into `out`. The manifest describes the log from the offset `start` to
  * the end that *tip describes. *tip gets the new manifest's generation and CRC. */
 void log_manifest_encode(struct log *log, int64_t start, struct manifest_tip *tip, struct bytes *out);
 /* Sets the segments, leader epochs and damage of an empty log from the manifest `m`. */
 void log_manifest_restore(struct log *log, const struct manifest *m);
-/* Durably writes a manifest for what a coming truncation will leave: the log from the offset `start` to the
- * segment `last`. That part of the log must already be synced. */
+/* Durably writes the manifest for what the log will be after a truncation that is about to happen: from the
+ * offset `start` up to the segment that `last` describes. That part of the log must already be synced. */
 enum err log_manifest_save_cut(struct log *log, int64_t start, struct manifest_segment last);
 enum err log_manifest_remove(struct log *log); /* removes the log's manifest files, durably */
 
 /* ---- past.c ---- */
 void log_set_past_state(struct log *log, enum past_state state);
-/* Raises the local start offset of a tiered log to `offset`, in memory only. The earlier records count as
- * offloaded to the bucket. The producer snapshot at `offset` must already be on disk. */
+/* Raises the local start offset of a tiered log to `offset`, in memory only. The earlier records aren't
+ * deleted from the partition, but exist only in the bucket from now on. The producer snapshot at `offset`
+ * must already be on disk. */
 void log_offload_before(struct log *log, int64_t offset);
 
 /* ---- log_damage.c ---- */
@@ -352,7 +362,8 @@ void log_damage_trim(struct log *log);
 void log_damage_clear(struct log *log); /* forgets all damage, in memory only */
 /* True if the active segment is damaged, so that new records need a new segment. */
 bool log_end_is_damaged(const struct log *log);
-/* Like log_note_damage(), but also writes a message to the server's log if the damage is new. */
+/* Adds the offsets `r` to log_damage(), and writes a message to the server's log if that damage wasn't known
+ * yet. */
 void log_note_missing(struct log *log, struct offset_range r);
 
 /* ---- files.c ---- */
@@ -391,7 +402,7 @@ enum err index_load_last_rows(struct segment *s);
 /* index_row_add() and time_row_add() add an entry to the segment's buffer of new index entries. After an
  * error, the index is still valid, but lacks the entry. */
 enum err index_row_add(struct segment *s, struct index_row row);
-/* Adds a .timeindex entry, but only if s->max_timestamp has risen since the last entry. */
+/* Adds a .timeindex entry for s->max_timestamp, but only if that timestamp has risen since the last entry. */
 enum err time_row_add(struct segment *s);
 /* Finds the last index row whose offset is <= `offset`. Returns {base, 0} if there is none. */
 enum err index_floor(struct segment *s, int64_t offset, struct index_row *out);
@@ -399,8 +410,8 @@ enum err index_count_rows_below(struct segment *s, int64_t offset, uint32_t *ind
 enum err index_get(struct segment *s, uint32_t i, struct index_row *out);
 /* Sets *n to the number of .index entries that point before the file position `at`. */
 enum err index_count_rows_before(struct segment *s, int64_t at, uint32_t *n);
-/* Moves a walk to the batch that the index entry `row` points to. Returns E_CORRUPT_MESSAGE if that batch
- * isn't there. */
+/* Moves the segment iterator `w` to the batch that the index entry `row` points to. Returns E_CORRUPT_MESSAGE
+ * if that batch isn't there. */
 enum err segment_walk_seek(struct segment_walk *w, struct index_row row);
 enum err time_get(struct segment *s, uint32_t i, struct time_row *out);
 /* Finds the last time index row whose timestamp is <= `timestamp`. Returns {-1, base} if there is none. */

@@ -76,18 +76,19 @@ struct manifest_segment {
     uint32_t snapshot_crc; /* CRC of the producer snapshot at the segment's base offset; 0 if none is known */
 };
 
-/* Describes the end of a log as of its last LOG_SYNC_ALL. A tip is saved in the log directory's checkpoint,
- * and supplements one manifest file, which describes the earlier segments. A zeroed tip means that the log
- * has no manifest. */
+/* Describes the end of a log as of its last full sync (LOG_SYNC_ALL), above all the active segment's size and
+ * checksums. This "tip" is saved in the log directory's checkpoint file. It supplements one manifest file,
+ * which describes the earlier segments. A zeroed tip means that the log has no manifest. */
 struct manifest_tip {
-    int64_t generation; /* the number of the manifest file that this tip supplements; 1 or more */
+    /* The number of the manifest file that describes the log's earlier segments; 1 or more. */
+    int64_t generation;
     uint32_t manifest_crc;
-    /* A random number that tells different copies of a partition apart, because their generation numbers
-     * can't be compared. */
+    /* A random number that tells different copies of a partition's log apart. It is needed because each copy
+     * numbers its manifest files (generations) by itself, so those numbers can't be compared. */
     uint32_t log_id;
     struct manifest_segment active;
-    /* The offsets that recovery has found beyond the manifest, and whose leader epochs aren't confirmed yet
-     * (rule 8 above). */
+    /* The offsets of the batches that recovery has found after the end that the manifest described. No
+     * checksum covers their leader epochs, and those epochs aren't confirmed yet (rule 8 above). */
     struct offset_range recovered_tail;
     int64_t snapshot; /* the offset of the producers' newest snapshot */
     uint32_t snapshot_crc;
@@ -102,8 +103,8 @@ struct manifest_tip {
 enum log_doubt {
     DOUBT_NONE,       /* the log is verified */
     DOUBT_FROM_KAFKA, /* Kafka has written the log last, and weir has yet to scan it */
-    /* The log has all live records, but may have missed a tombstone, and so may have deleted records too
-     * (clean/purges.h). */
+    /* The log has all records that it should have. But it may have missed a tombstone, and so may still have
+     * records that should be deleted (clean/purges.h). */
     DOUBT_MISSED_PURGE,
     DOUBT_NO_MANIFEST /* the log's manifest was lost or wrong, so any record may be missing */
 };
@@ -116,9 +117,10 @@ bool log_shows_compaction(const struct log *log);
 /* Returns the manifest's description of the segment that contains `offset`. The offset must lie within the
  * log. */
 const struct manifest_row *log_segment_row(const struct log *log, int64_t offset);
-/* If `offsets` are exactly one segment, and the manifest already has their batches_headers_crc(), sets *crc
- * and returns true. The caller then needn't read the batches. Returns false for a compacted or unscanned
- * segment, and for a damaged log. */
+/* Gets a checksum of batch headers without reading the batches. If `offsets` are exactly one segment, and the
+ * manifest already has the batches_headers_crc() of that segment, it sets *crc and returns true. It returns
+ * false for a compacted segment, for a segment whose checksums haven't been computed yet, and for a damaged
+ * log. */
 bool log_knows_headers_crc(const struct log *log, struct offset_range offsets, uint32_t *crc);
 /* Returns an upper bound for the timestamps of all batches up to `offset`. Returns INT64_MAX if the manifest
  * lacks the timestamps of one of those segments. */
@@ -126,17 +128,19 @@ int64_t log_newest_timestamp(const struct log *log, int64_t offset);
 enum log_doubt log_doubt(const struct log *log);
 bool log_is_verified(const struct log *log);
 void log_raise_doubt(struct log *log, enum log_doubt doubt);
-/* Tells a log without a manifest that Kafka has removed the manifest: DOUBT_NO_MANIFEST becomes the milder
- * DOUBT_FROM_KAFKA. */
+/* Tells a log that its manifest is missing because Kafka has run on the directory and removed that file, and
+ * not because of a fault. The log's DOUBT_NO_MANIFEST becomes the milder DOUBT_FROM_KAFKA. */
 void log_note_written_by_kafka(struct log *log);
 /* True if compaction has ever changed the log, or if the log has copied a gap or a compacted batch from
  * another replica. Once true, it stays true. */
 bool log_was_compacted(const struct log *log);
-/* log_set_verified() and log_set_compacted() set a flag of the manifest, which the next checkpoint saves.
- * log_set_verified() requires that all segments have been scanned. */
+/* log_set_verified() marks the log as known to be complete, and log_set_compacted() marks it as changed by
+ * compaction. The next checkpoint saves each flag in the manifest. log_set_verified() requires that the
+ * manifest has checksums for all segments (log_is_scanned()). */
 void log_set_verified(struct log *log);
 void log_set_compacted(struct log *log);
-/* Allows compaction of this log although it is unverified. The permission lasts until the log is closed. */
+/* Allows compaction of this log although it is unverified (no manifest shows it to be complete). The
+ * permission lasts until the log is closed. */
 void log_permit_compaction(struct log *log);
 /* Completes a copy of a log that has caught up with the original. The copy gets what the batches themselves
  * don't tell: the log start offset, whether the log was compacted, and the leader epochs of batches that
@@ -146,14 +150,16 @@ enum err log_inherit_claim(struct log *copy, const struct log *original);
 
 /* ---- the recovered tail (rule 8) ---- */
 
-/* Returns the offsets that recovery has found beyond the manifest, and whose leader epochs aren't confirmed
- * yet. Usually empty. */
+/* Returns the offsets of the batches that recovery has found after the end that the manifest described, as
+ * far as their leader epochs aren't confirmed yet. No checksum covers those epochs. Usually the range is
+ * empty. */
 struct offset_range log_recovered_tail(const struct log *log);
-/* Takes the offsets before `below` out of log_recovered_tail(), because their leader epochs are confirmed.
- * The call is ignored while another thread has the log (lend.h). */
+/* Notes that the leader epochs of the batches before `below` are confirmed, and so takes those offsets out of
+ * log_recovered_tail(). The call is ignored while another thread has the log (lend.h). */
 void log_confirm_tail(struct log *log, int64_t below);
-/* For a log that has leader epochs above `newest_epoch`, the newest epoch that the cluster's metadata knows.
- * Returns the offset at which those epochs begin, if a bad disk can explain them: no checksum covers them,
- * and they are all in the last segment. Otherwise the metadata may be what is wrong, and the function returns
- * the log's end. */
+/* Returns the offset from which on the log's leader epochs may be the product of a bad disk. It is for a log
+ * that has leader epochs above `newest_epoch`, the newest epoch that the cluster's metadata knows. The result
+ * is the offset at which those higher epochs begin, provided that no checksum covers them and that they are
+ * all in the last segment. Otherwise the metadata may be what is wrong, and the result is the log's end
+ * offset. */
 int64_t log_made_up_from(const struct log *log, int32_t newest_epoch);

@@ -41,10 +41,11 @@ struct manifest {
     bool compacted;
     enum past_state past;
     int64_t start;
-    /* The offsets from which repaired batches still have to be indexed, and compacted. See struct log_damage
-     * in log_internal.h. */
+    /* After a repair: the offset from which the producer state and .txnindex lack the repaired batches, and
+     * the offset from which compaction hasn't seen them. See struct log_damage in log_internal.h. */
     int64_t reindex_from, compact_from;
-    /* The values of log_purged_below() and log_missed_purges_below() (clean/purges.h). */
+    /* Below `purged_below`, compaction may have removed tombstones or markers. Below `missed_purges_below`,
+     * the log may have missed such records while it copied another log. See clean/purges.h. */
     int64_t purged_below, missed_purges_below;
     VECTOR(struct manifest_segment) closed;
     struct manifest_tip tip;
@@ -56,7 +57,8 @@ void manifest_drop(struct manifest *m);
  * segment. */
 const struct manifest_row *manifest_find_row(const struct manifest *m, int64_t base);
 
-void manifest_encode(struct manifest *m, struct bytes *out); /* also sets m->tip.manifest_crc */
+/* Encodes `m` as a manifest file into `out`, and sets m->tip.manifest_crc. */
+void manifest_encode(struct manifest *m, struct bytes *out);
 /* Decodes a manifest file. Returns false if the file is invalid, which includes segments or leader epochs
  * that are out of order, and a log start offset outside the segments. Call manifest_drop(out) whatever the
  * result. */

@@ -18,14 +18,15 @@
 #include "log/log.h"
 
 enum past_state {
-    PAST_NONE, /* no records are offloaded: those before log_start() were deleted */
+    PAST_NONE, /* no earlier records exist in the bucket: the records before log_start() were deleted */
     PAST_KEPT,
     /* Records before log_start() were offloaded to the bucket, but the log doesn't know their leader epochs
      * or their producer state. */
     PAST_MISSING
 };
 enum past_state log_past_state(const struct log *log);
-/* Sets the state to PAST_MISSING. No other thread may have the log (lend.h). */
+/* Notes that the log has earlier records in the bucket, but doesn't know their leader epochs or producer
+ * state (PAST_MISSING). Don't call it while the log is handed to another thread (lend.h). */
 void log_note_past_missing(struct log *log);
 
 /* What a tiered log must know about its records before the offset `end`, which only the bucket has. */
@@ -37,8 +38,9 @@ struct log_past {
 void log_past_init(struct log_past *past, struct heap *heap, int64_t end);
 void log_past_drop(struct log_past *past);
 
-/* Like log_restart_at(), but the records before `offset` count as offloaded to the bucket instead of deleted.
- * The log doesn't know their leader epochs and producers, so its state becomes PAST_MISSING. */
+/* Empties the log, so that the next append is at `offset`. Unlike with log_restart_at(), the records before
+ * `offset` don't count as deleted, but as existing only in the bucket. The log doesn't know their leader
+ * epochs and producers, so log_past_state() becomes PAST_MISSING. */
 enum err log_restart_offloaded(struct log *log, int64_t offset, int64_t now_ms);
 /* Raises the log's local start offset to past->end, and takes the earlier leader epochs and the producer
  * snapshot from `past`. All records before past->end count as offloaded to the bucket, even damaged ones. The
@@ -47,11 +49,12 @@ enum err log_restart_offloaded(struct log *log, int64_t offset, int64_t now_ms);
  *   E_MALFORMED            the snapshot is invalid, and nothing has changed */
 enum err log_adopt_past(struct log *log, const struct log_past *past);
 
-/* Captures what `original` knows about its offloaded records, so that another thread can give that to a copy
- * of the log with past_transfer_apply(). Returns NULL if `original` has no offloaded records. */
+/* Captures the leader epochs and the producer state of the records that the tiered log `original` has only in
+ * the bucket. Another thread can then give that state to a copy of the log, with past_transfer_apply().
+ * Returns NULL if `original` has no such records. */
 struct past_transfer *past_transfer_new(const struct log *original);
-/* Empties `copy`, restarts it at the original log's start offset, and gives it the leader epochs and producer
- * state of the offloaded records. If the original's producer snapshot can't be read any more, the copy's
- * state is PAST_MISSING. */
+/* Empties `copy`, and restarts it at the original log's local start offset. From `t`, the copy gets the
+ * leader epochs and the producer state of the earlier records, which only the bucket has. If the original's
+ * producer snapshot can't be read any more, the copy's state is PAST_MISSING. */
 enum err past_transfer_apply(struct past_transfer *t, struct log *copy, int64_t now_ms);
 void past_transfer_drop(struct past_transfer *t); /* `t` may be NULL */

@@ -37,8 +37,8 @@ struct log_limits {
 };
 struct log_range {
     struct file *file; /* the caller must unref it; NULL if len is 0 */
-    /* For the caller of log_read(), which may note here how the bytes are loaded from the disk or the
-     * bucket. */
+    /* log_read() doesn't use this field. Its caller may note here how the bytes are loaded from the disk or
+     * the bucket. */
     struct range_origin *origin;
     int64_t at;
     size_t len;
@@ -46,8 +46,8 @@ struct log_range {
     int64_t first_end;   /* the offset after the first batch */
     size_t first_len;    /* full size of the first batch, which may exceed `len` */
     bool warm;           /* the range was appended a moment ago, so it is in the page cache */
-    /* The headers weren't compared with the manifest, although `checks_header` asked for that, because the
-     * segment is damaged or hasn't been scanned yet. */
+    /* The batch headers in this range weren't compared with the manifest, although log_limits.checks_header
+     * asked for that. Either the segment is damaged, or the manifest has no checksums for it yet. */
     bool is_unchecked;
 };
 /* Sets *out to a range of a segment file. The range begins with the batch that contains `offset`, or else
@@ -69,8 +69,10 @@ void log_note_bad_batch(struct log *log, const struct log_range *range);
 /* Looks for damage in about `max_bytes` of batches from `offset` on, as far as those batches are in the page
  * cache. Returns the number of bytes that it has read. */
 int64_t log_check_batches(struct log *log, int64_t offset, int64_t max_bytes);
-/* Does the slow work that reads on a serving loop have postponed, such as rebuilding a wrong index. Those
- * reads ask for this call through log_env_config.needs_reindex. It waits for the disk. */
+/* Rebuilds the log's indexes that were found to be wrong, and does the other slow work that log_read() and
+ * log_search() must not do on an event loop that serves clients. For example, it scans a segment for damage
+ * or timestamps. A read that needs such work returns E_PENDING, and asks for this call through the callback
+ * log_env_config.needs_reindex. This call waits for the disk, so make it on a thread that may block. */
 enum err log_reindex(struct log *log);
 
 /* The callback of log_read_headers(), for one batch. `at` is the batch's position in the file. Only the
@@ -89,17 +91,18 @@ struct log_at {
     int64_t timestamp;
     int32_t leader_epoch;
 };
-/* A search for the first record at or after a timestamp. The caller sets the first four fields and zeroes the rest. */
+/* The state of a search for the first record at or after a timestamp, as for ListOffsets. The caller sets
+ * `timestamp`, `largest`, `up_to` and `short_on`, and zeroes the other fields. */
 struct log_search {
     int64_t timestamp;
     bool largest; /* find the largest timestamp, and ignore `timestamp` */
     int64_t up_to;
-    /* If not NULL, each call of log_search() stops after a short time, so as not to stall this loop
-     * (codec.h). */
+    /* The event loop on which log_search() runs, or NULL for no time limit. If it is set, each call of
+     * log_search() stops after a short time, so as not to stall that event loop (codec.h). */
     struct loop *short_on;
     struct log_at found;
-    /* A batch that takes too long to search within the time limit: pass the search to log_search_batch().
-     * batch.file is NULL if there is no such batch. */
+    /* A batch that log_search() couldn't search within its time limit. The caller then calls
+     * log_search_batch() on a thread that may block. batch.file is NULL if there is no such batch. */
     struct log_range batch;
     struct log_range cold; /* after E_COLD: the range to bring into the page cache */
 
@@ -109,12 +112,12 @@ struct log_search {
     int64_t largest_from; /* the largest timestamp so far is at or after this offset */
     uint32_t truncations; /* log_truncations() at the last step; a change restarts the search */
     bool damaged;         /* a batch with a matching timestamp was damaged */
-    /* log_search_batch() has found `batch` damaged. The next log_search() tells the log. */
+    /* log_search_batch() has found `batch` damaged. The next log_search() records that damage in the log. */
     bool batch_failed;
 };
-/* Runs one step of the search. After E_OK, s->found has the result. After E_PENDING or E_COLD, call it again;
- * the log may change in between. If s->batch has a file, first call log_search_batch(), or drop that
- * range. */
+/* Runs one step of the search for a record by timestamp. After E_OK, s->found has the result. After E_PENDING
+ * or E_COLD, call this function again; the log may change in between. If s->batch.file is set, first call
+ * log_search_batch(), or drop s->batch with log_range_drop(). */
 enum err log_search(struct log *log, struct log_search *s);
 /* Reads the batch in s->batch, searches its records for the timestamp, and drops the range. It doesn't touch
  * the log, so it can run on any thread that may block. */

@@ -46,8 +46,9 @@ enum { SET_ASIDE_NOTHING = -1 };
  * log. */
 enum err log_set_aside(struct log *log, struct offset_range offsets, int64_t committed_end,
                        int64_t max_bytes);
-/* Like log_set_aside(), but labels all copies as unconfirmed (not known to be committed). If the copies don't
- * fit, it copies nothing and returns E_OK. */
+/* Copies the batches with these offsets to weir-set-aside files, and labels all copies as unconfirmed (not
+ * known to be committed). Unlike log_set_aside(), it copies nothing and returns E_OK if the copies don't
+ * fit. */
 enum err log_set_aside_if_room(struct log *log, struct offset_range offsets, int64_t max_bytes);
 /* Copies the segment's .log file from the position `at` on, including damaged bytes, to a weir-set-aside
  * file. Preallocated space that is known to be unused is left out. The caller passes an error to

@@ -20,14 +20,17 @@ enum err log_sync(struct log *const *v, int n, enum log_sync_how how);
  * may lose segments. They must not be freed, renamed, or handed to another thread (lend.h). */
 struct log_sync;
 struct log_sync *log_sync_begin(struct io *io, enum log_sync_how how);
-/* All logs of one sync must be in the same log directory. */
+/* Adds a log to the logs that `sync` will sync together. All logs of one sync must be in the same log
+ * directory. */
 void log_sync_add(struct log_sync *sync, struct log *log);
-/* log_sync_write_back() and log_sync_run() wait for the disk. They touch no log, so they can run on any
- * thread that may block. log_sync_write_back() is optional: it writes the records to the disk in small
- * pieces, so that appends to the same files hardly have to wait during log_sync_run(). */
+/* log_sync_run() syncs the files of the logs that were added to `sync`. Calling log_sync_write_back() before
+ * it is optional: that writes the records to the disk in small pieces, so that appends to the same files
+ * hardly have to wait during log_sync_run(). Both functions wait for the disk. They touch no struct log, so
+ * they can run on any thread that may block. */
 void log_sync_write_back(struct log_sync *sync);
 void log_sync_run(struct log_sync *sync);
-/* Advances each log's synced offset and, with LOG_SYNC_ALL, its recovery point. Frees `sync`. */
+/* Completes the sync after log_sync_run(), on the logs' loop. It advances each log's synced offset and, with
+ * LOG_SYNC_ALL, its recovery point. Frees `sync`. */
 enum err log_sync_end(struct log_sync *sync);
 
 bool log_needs_sync(const struct log *log, enum log_sync_how how);

@@ -30,7 +30,8 @@ struct log_task { /* only log/ uses the fields */
     log_advance_fn advance;
     struct log_swap *swap;         /* the replacement of segments that is under way (clean/swap.h) */
     log_advance_fn after_manifest; /* the step that follows log_task_save_manifest() */
-    /* For log_task_save_manifest(): the lowest manifest generation that may remain on disk. */
+    /* For log_task_save_manifest(): the lowest number (generation) of a manifest file that may remain on
+     * disk. */
     int64_t manifest_generation;
     /* log_task_work() runs on another thread, and may use only the fields from here on. */
     log_work_fn work;
@@ -58,11 +59,12 @@ void log_task_init(struct log_task *task, struct log *log, const char *doing, lo
 /* Sets the task's next two steps: `work` on a thread that may block, and after that `then` on the log's loop.
  * Returns E_PENDING. */
 enum err log_task_continue(struct log_task *task, log_work_fn work, log_advance_fn then);
-/* Like log_task_continue(), with a sync as the work. */
+/* Sets the task's next two steps: a sync of the log on a thread that may block, and after that `then` on the
+ * log's loop. */
 enum err log_task_sync(struct log_task *task, enum log_sync_how how, log_advance_fn then);
-/* Like log_task_continue(), with the writing of the log's manifest as the work. If `then` gets E_OK, no
- * manifest that is older than this call remains on disk (manifest.h, rule 6). The task must have a view
- * (log_task_view()). */
+/* Sets the task's next two steps: writing the log's manifest on a thread that may block, and after that
+ * `then` on the log's loop. If `then` gets E_OK, no manifest that is older than this call remains on disk
+ * (manifest.h, rule 6). The task must already have its private copy of the log (log_task_view()). */
 enum err log_task_save_manifest(struct log_task *task, log_advance_fn then);
 /* Sets task->view, the private copy of the log for the working thread, to `n` segments from the index `first`
  * on. An earlier view is dropped. */
@@ -75,5 +77,6 @@ void log_task_drop_view(struct log_task *task);
  * log at another offset. The task then counts as canceled, and must leave the log's segments alone. */
 bool log_task_is_stale(const struct log_task *task);
 
-/* A log_work_fn that loads the first and the largest timestamp of each segment in task->view. */
+/* Loads the first and the largest timestamp of each segment in task->view, the task's private copy of the
+ * log. It waits for the disk, so pass it to log_task_continue() as the `work`. */
 enum err log_task_load_timestamps(struct log_task *task);

@@ -18,8 +18,9 @@
 #include "log/segment/segment.h"
 
 enum {
-    PIECE_UNIT = 16 << 10, /* a piece of the active segment ends at a multiple of this position */
-    PIECES_MAX = 16,       /* the most pieces in one call of log_pieces_write_back() */
+    /* A range of the active segment that is written to the disk ends at a multiple of this file position. */
+    PIECE_UNIT = 16 << 10,
+    PIECES_MAX = 16, /* the most file ranges (pieces) in one call of log_pieces_write_back() */
     /* The bytes that a thread writes back at once if it doesn't know the disk's speed. */
     PIECE_BYTES_ALONE = 1 << 20
 };
@@ -29,7 +30,8 @@ struct log_piece {
     int64_t at, len;
 };
 
-/* Returns how many appended bytes log_take_piece() can hand out for write-back. */
+/* Returns how many appended bytes wait to be written from the page cache to the disk, and can be taken with
+ * log_take_piece(). */
 int64_t log_unwritten_bytes(const struct log *log);
 /* Returns the oldest range of appended bytes that hasn't been written back, of about `max_bytes` at most. The
  * log counts the range as written from now on. log_unwritten_bytes() must be above 0. The caller frees the

@@ -27,7 +27,8 @@
 #include "log/producers/producers.h"
 #include "proto/batch.h"
 
-enum { CLEAN_RECORD_MAX = 256 << 20 }; /* one record, uncompressed */
+/* The most bytes that one uncompressed record may have for compaction. */
+enum { CLEAN_RECORD_MAX = 256 << 20 };
 
 struct clean_rules {
     struct heap *heap;
@@ -39,14 +40,15 @@ struct clean_rules {
     int64_t upto;    /* the offset at which the new segment ends */
     int64_t now_ms;
     int64_t delete_retention_ms;
-    size_t record_max;     /* a record that is larger when uncompressed gives E_NOMEM */
-    bool no_empty_batches; /* see clean_leave_no_empty_batches() in clean.h */
-    bool no_purges;        /* keep all tombstones and markers, even after their delete horizon */
+    size_t record_max; /* a record that is larger when uncompressed gives E_NOMEM */
+    /* Never write a batch without records; see clean_leave_no_empty_batches() in clean.h. */
+    bool no_empty_batches;
+    bool no_purges; /* keep all tombstones and markers, even after their delete horizon */
 };
 
 /* True if the batch has a tombstone or a transaction marker whose delete horizon has passed, so that
- * clean_batch() would remove ("purge") it. This function ignores rules->no_purges. `obsolete` is as for
- * clean_batch(). */
+ * clean_batch() would remove ("purge") that record. This function ignores rules->no_purges. `obsolete` is the
+ * result of clean_txns_visit(): the batch has aborted records, or is a marker that is no longer needed. */
 bool clean_is_purge_due(const struct clean_rules *rules, const struct batch_view *v, bool obsolete);
 /* Appends the compacted form of the batch `v` to `out`, and sets *records to the number of records kept.
  * `obsolete` is the result of clean_txns_visit(): the batch has aborted records, or is a marker that is no

@@ -40,7 +40,7 @@ struct clean_range {
     int64_t clean_bytes;
     int64_t dirty_bytes;
     double ratio;
-    bool due; /* dirty enough, or dirty for longer than max.compaction.lag.ms */
+    bool due; /* the log needs compaction: enough of it is uncompacted, or max.compaction.lag.ms has passed */
 };
 
 struct clean_range clean_range_of(const struct clean_view *v, const struct log_config *c, int64_t now_ms);

@@ -23,7 +23,7 @@ struct clean;
 enum { CLEAN_STEP_BYTES = 256 * 1024 };
 
 struct clean_progress {
-    int64_t bytes_read; /* in both passes together */
+    int64_t bytes_read; /* bytes read to build the offset map, plus bytes read to rewrite the segments */
     int64_t bytes_written;
     int64_t records_read;
     int64_t records_kept;
@@ -52,10 +52,10 @@ void clean_set_limits(struct clean *c, double map_load, int64_t step_bytes);
  * has a later record or was deleted. Use it only for a log that has no transactions, and a key in each
  * record. */
 void clean_leave_no_empty_batches(struct clean *c);
-/* Makes this compaction keep expired tombstones and markers until all copies of the log have them
- * (clean/purges.h). `find_wait` tells how far the copies are, and runs on the log's loop before each step.
- * The task ends with E_CANCELED if a new copy turns up that needs a tombstone or marker which the next new
- * segment already lacks. */
+/* Makes this compaction keep expired tombstones and markers until all copies of the log, such as the other
+ * replicas and the backup, have them (clean/purges.h). The callback `find_wait` tells up to which offset the
+ * copies have the log, and runs on the log's loop before each step. The task ends with E_CANCELED if a new
+ * copy turns up that needs a tombstone or marker which the segment being written has already left out. */
 void clean_set_purge_wait(struct clean *c, struct purge_wait (*find_wait)(void *arg), void *arg);
 struct held_purge clean_first_held_purge(const struct clean *c);
 /* Returns the task that does the compaction (task.h). However the task ends, the segments that it has already

@@ -33,8 +33,8 @@ struct clean_map {
     uint64_t n_slots_max;
     uint64_t n;
     uint64_t n_max; /* the most keys that the map takes: 90% of n_slots_max */
-    /* The latest keys from clean_map_put(), which aren't in the table yet. They are inserted together, so
-     * that the CPU's cache misses for their slots overlap. */
+    /* The latest keys from clean_map_put(), which aren't in the hash table yet. These keys are inserted
+     * together, so that the CPU's cache misses for their slots overlap. */
     struct clean_slot queue[CLEAN_MAP_QUEUE];
     uint32_t queued;
     uint8_t *bitmap;

@@ -35,9 +35,10 @@
 /* Tells compaction which expired tombstones and markers it must keep, because some copy of the log doesn't
  * have them yet (rule 1). */
 struct purge_wait {
-    int64_t copied_below; /* all copies have the records before this offset */
-    /* The longest wait for the copies, counted from the delete horizon. With 0, compaction doesn't wait, as
-     * in Kafka. */
+    /* All copies of the log, such as replicas and the backup, have the records before this offset. */
+    int64_t copied_below;
+    /* For how long compaction keeps an expired tombstone or marker that a copy of the log lacks, counted from
+     * the record's delete horizon. With 0, compaction doesn't wait, as in Kafka. */
     int64_t max_ms;
 };
 struct held_purge {
@@ -48,21 +49,25 @@ struct held_purge {
 };
 
 int64_t log_purged_below(const struct log *log);
-/* Tells a log that it gets its batches from a source that has removed tombstones or markers below the offset
- * `below`. The log's own purge offset (log_purged_below()) rises to `below`. If the log's purge offset is
- * beyond the log's end, that value came from the previous source, and is dropped. */
+/* Tells a log that the log it copies from (its source, such as the leader) has removed tombstones or markers
+ * below the offset `below`. The log will lack those records too, so its own log_purged_below() rises to
+ * `below`. If log_purged_below() was beyond the log's end, that value came from the previous source, and is
+ * first lowered to the log's end. */
 void log_note_purges(struct log *log, int64_t below);
-/* True if `copy` may lack a tombstone or marker that its source has removed (rule 2): the copy isn't empty,
- * ends before the source's purge offset, and hasn't noted that same purge offset. */
+/* True if `copy` may miss a tombstone or marker because compaction has removed it from the source, the log
+ * that is being copied (rule 2). `source_purged_below` is the source's log_purged_below(). The result is true
+ * if the copy isn't empty, ends before that offset, and has another log_purged_below() itself. */
 bool log_may_miss_purges(const struct log *copy, int64_t source_purged_below);
 
-/* Returns the offset below which the log may have missed tombstones or markers that its source had already
- * removed (rule 3). Returns 0 if the log has missed none, and again once the log is verified. */
+/* Returns the offset below which the log may have missed tombstones or markers, because the log that it
+ * copied from had already removed them (rule 3). Returns 0 if the log has missed none, and again once the log
+ * is verified (manifest.h). */
 int64_t log_missed_purges_below(const struct log *log);
 void log_note_missed_purges(struct log *log, int64_t below);
 
-/* Tells `copy`, the target of a move to another directory, the original log's purge offset and number of
- * repairs. Call it before each piece of the move. */
+/* Stores in `copy`, the target of a move to another directory, the original log's log_purged_below() and its
+ * number of repairs. log_may_continue_copy() later compares those values. Call this function before each step
+ * that copies batches. */
 void log_note_original(struct log *copy, const struct log *original);
 /* Returns false if a move to another directory has to start over. For example, `copy` may have missed a
  * tombstone that `original` has removed, or a repair of `original` may have changed batches that were already

@@ -28,21 +28,22 @@ struct log_swap {
     /* The segments whose base offsets are in this range are replaced. The active segment must not be among
      * them. */
     struct offset_range bases;
-    /* The new segments, in order; at least one. clean_swap_begin() has created them in the task's view. The
-     * swap takes ownership of them, even if it fails. */
+    /* The new segments, in order; at least one. clean_swap_begin() has created them in task->view, the task's
+     * private copy of the log. The swap takes ownership of the segments, even if it fails. */
     struct segment **fresh;
     uint32_t fresh_n;
     /* Runs on the log's loop when the log has switched to the new segments. What this callback changes, such
      * as the log's start offset, epochs or damage, is saved in the same manifest as the switch. May be
      * NULL. */
     void (*switched)(struct log_task *task);
-    /* The task's next step after the swap. If it gets E_OK, both the log and the task's view have the new
-     * segments. */
+    /* The task's next step after the segments are replaced. If this step gets E_OK, both the log and the
+     * task's private copy of the log (task->view) have the new segments. */
     log_advance_fn then;
     enum err err; /* private to swap.c */
 };
-/* Begins the swap as the task's next step, and returns E_PENDING. Call it on the log's loop. The task's view
- * (task.h) must contain the old segments. `swap` must stay valid until swap->then is called. */
+/* Begins to replace old segments of the log by the new segments in `swap`, as the task's next step, and
+ * returns E_PENDING. Call it on the log's loop. task->view, the task's private copy of the log, must contain
+ * the old segments. `swap` must stay valid until swap->then is called. */
 enum err log_task_swap(struct log_task *task, struct log_swap *swap);
 
 /* Creates an empty segment with the suffix .cleaned, for compaction or a repair to fill. It deletes any files
@@ -51,7 +52,8 @@ enum err clean_swap_begin(struct log *log, int64_t base, struct segment **fresh)
 /* Deletes the files of a new segment that hasn't been swapped into its log, and frees the segment. If a .swap
  * file may remain on the disk, the log goes offline. */
 void clean_swap_discard(struct segment *fresh);
-/* Deletes the .cleaned files in the partition directory `path`, and completes interrupted swaps. Call it at
- * startup, before listing the segments. It is idempotent. `m` is the log's manifest, or NULL if the log has
- * none. */
+/* Cleans up after a crash during compaction or a repair. It deletes the unfinished .cleaned files in the
+ * partition directory `path`, and completes the replacements of segments that were interrupted (.swap files).
+ * Call it at startup, before listing the segments. It is idempotent. `m` is the log's manifest, or NULL if
+ * the log has none. */
 enum err clean_swap_recover(struct io *io, const char *path, const struct manifest *m);

@@ -21,12 +21,16 @@ struct clean_txns {
 
 void clean_txns_init(struct clean_txns *t, struct heap *h);
 void clean_txns_drop(struct clean_txns *t);
-void clean_txns_sort(struct clean_txns *t); /* call after filling t->aborted for the next segment */
+/* Sorts t->aborted by producer and offset, for lookups. Call it after filling t->aborted for the next
+ * segment. */
+void clean_txns_sort(struct clean_txns *t);
 /* Returns the aborted transaction of this producer that has begun at or before `offset`, and whose marker
  * follows `offset`. Returns NULL if there is none. */
 const struct aborted *clean_txns_find_aborted(const struct clean_txns *t, int64_t producer_id,
                                               int64_t offset);
 /* True for a batch of data whose transaction was aborted. */
 bool clean_txns_is_aborted(const struct clean_txns *t, const struct batch_view *v);
-/* Call for each batch in order. Returns true for a batch of an aborted transaction, and for an obsolete marker. */
+/* Tracks which transactions are open, so call it for each batch of the log, in order. Returns true if the
+ * batch belongs to an aborted transaction, or is an obsolete marker: one whose transaction has no batch left
+ * in the log. */
 bool clean_txns_visit(struct clean_txns *t, const struct batch_view *v);

@@ -15,8 +15,9 @@
 struct abort_check;
 
 struct abort_check *abort_check_new(const struct log *log, int64_t from);
-/* Begins the check of a stretch of batches within `offsets`. It copies, from the log's producer state in
- * memory, the producers whose last batch is within `offsets`, and those with an open transaction. */
+/* Begins to check the transactions of the next batches, which lie within `offsets`. From the log's producer
+ * state in memory, it copies the producers whose last batch is within `offsets`, and the producers with an
+ * open transaction. They are later compared with the batches on the disk. */
 void abort_check_note_producers(struct abort_check *c, const struct log *log, struct offset_range offsets);
 /* Adds the next batch that the scrub has read to the check. With `is_compacted`, the records and markers of
  * aborted transactions may be gone. Kafka then keeps their .txnindex entries, and weir doesn't. */
@@ -29,10 +30,11 @@ enum err abort_check_end_stretch(struct abort_check *c, struct segment *s, struc
  * hasn't met that batch. If the producer sent the batch again, the log would wrongly drop it as a
  * duplicate. */
 bool abort_check_has_seen_last_batches(const struct abort_check *c, struct offset_range offsets);
-/* At a segment's end, compares the open transactions that the batches show with the stored ones, because
- * later .txnindex entries are computed from those. The stored ones come from memory if the segment in `view`
- * is the log's last, and otherwise from the producer snapshot at the segment's end. Returns E_MALFORMED if
- * they differ. */
+/* At a segment's end, checks that the open transactions which the batches show equal the open transactions
+ * that the log has stored. That matters because later .txnindex entries are computed from the stored state.
+ * The stored state comes from memory if the segment in `view` (a task's private copy of the log) is the log's
+ * last, and otherwise from the producer snapshot at the segment's end. Returns E_MALFORMED if the two
+ * differ. */
 enum err abort_check_end_segment(struct abort_check *c, const struct log *view, bool is_compacted);
 bool abort_check_is_full(const struct abort_check *c);
 void abort_check_drop(struct abort_check *c); /* `c` may be NULL */

@@ -9,9 +9,10 @@
 #include "log/segment/segment.h"
 
 struct damage {
-    struct damage *next; /* list, most recently found first */
+    struct damage *next; /* the segment's next damaged part; the most recently found part comes first */
     int64_t at, end;     /* the bytes in the .log file; at == end if the file has lost its end */
-    /* The offsets. If last < first, no offset is lost: the bad bytes follow the last batch. */
+    /* The first and the last offset of the damaged batches. If last < first, no offset is affected: the bad
+     * bytes follow the segment's last batch. */
     int64_t first, last;
 };
 
@@ -22,8 +23,9 @@ const struct damage *damage_with_offset(const struct segment *s, int64_t offset)
 /* Returns the file position of the first damaged part that begins after `at`, or the segment's size if there
  * is none. */
 int64_t damage_next(const struct segment *s, int64_t at);
-/* Returns the description of the active segment that the last checkpoint has saved, or a zeroed one if there
- * is none. While the log is being opened, that description is available even if the manifest file is lost. */
+/* Returns the size, offsets and checksums that the last checkpoint has saved for the active segment, or a
+ * zeroed struct if there are none. While the log is being opened, these values are available even if the
+ * log's manifest file is missing. */
 const struct manifest_row *log_checkpointed_row(const struct log *log);
 
 void damage_add(struct segment *s, const struct damage *part);

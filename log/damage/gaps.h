@@ -17,18 +17,19 @@ bool log_lacks_all(const struct log *log, struct offset_range offsets);
  * the start was raised on purpose. */
 bool log_starts_within_segment(const struct log *log);
 /* True if readers must not skip `offset` yet, because the log may have lost records there. That is so if the
- * offset lies in a gap between the segments of an unverified log (manifest.h). If compaction can explain the
- * gap, it is so only with `awaits_copy`, which says that the log is waiting to be copied anew from another
- * replica. With `awaits_copy`, it is also true for any offset below log_missed_purges_below()
- * (clean/purges.h). */
+ * offset lies in a gap between the segments of an unverified log (one that no manifest shows to be complete).
+ * `awaits_copy` says that the log is waiting to be copied anew from another replica. Without `awaits_copy`, a
+ * gap that compaction can explain gives false. With `awaits_copy`, such a gap gives true, and so does any
+ * offset below log_missed_purges_below() (clean/purges.h). */
 bool log_may_have_lost(const struct log *log, int64_t offset, bool awaits_copy);
 /* Marks `offsets` as damaged, because they should have records that the log lacks. If they begin before the
- * log's start offset, the start offset falls to offsets.first. The log must be unverified (manifest.h), and
- * the caller must have borrowed it (lend.h). */
+ * log's start offset, the start offset falls to offsets.first. The log must be unverified (no manifest shows
+ * it to be complete). Call this on the thread to which the log's loop has handed the log (lend.h). */
 void log_note_hole(struct log *log, struct offset_range offsets);
 
-/* A background task (task.h) that finds the log's first gap from a given offset on, including a gap inside a
- * segment. All segments must have been scanned. */
+/* A background task (task.h) that finds the first range of offsets without a batch, from a given offset on.
+ * It also finds such a gap inside a segment. The manifest must already have checksums for all segments
+ * (log_is_scanned()). */
 struct gap_search {
     struct log_task task;
     struct offset_range gap; /* the result; empty if the log has no such gap */

@@ -23,7 +23,8 @@
 #pragma once
 #include "log/task.h"
 
-/* How a repair gets its batches. Each method has its own reason why the new segments are right. */
+/* Where a repair gets the batches for its new segments. The methods differ in what guarantees that those
+ * batches are the right ones. */
 enum repair_method {
     /* Rebuilds one segment from its own intact batches and from any other replicas. The new segment is
      * installed only if it matches the checksums in the manifest. */
@@ -35,32 +36,35 @@ enum repair_method {
     REPAIR_FILL
 };
 
-/* What one pass of a repair has to do. A "source" is another replica that supplies batches. */
+/* What one attempt (pass) to repair a range of a log has to do. A "source" is another replica that supplies
+ * batches. */
 struct repair_order {
     enum repair_method method;
     struct offset_range offsets; /* the segments that contain any of these offsets are replaced */
     int n_sources;               /* how many replicas can supply batches; source 0 is always asked first */
     bool prefers_sources;        /* REPAIR_MATCH: try other replicas' batches before the log's own */
-    /* A gap in a source's batches is copied as a gap, as for a compacted log. If this is false, a gap means
-     * that the source lacks those offsets. */
+    /* If true, offsets for which the supplying replica has no batch are copied as a gap, as is right for a
+     * compacted log. If false, such a gap means that the replica can't supply those offsets. */
     bool accepts_gaps;
-    bool accepts_kafka; /* REPAIR_COPY: the source may be a Kafka broker */
-    /* REPAIR_FILL: also use sources whose logs may have diverged from the leader's log. */
+    /* Only for REPAIR_COPY: the replica that supplies the batches may be a Kafka broker. */
+    bool accepts_kafka;
+    /* Only for REPAIR_FILL: also take batches from replicas whose logs may have diverged from the leader's
+     * log. */
     bool accepts_diverged;
     /* Only with `accepts_diverged`: the log's end offset as it was found on the disk. */
     int64_t loaded_end;
-    /* Accept a batch from a source that may have diverged only if the batch has the leader epoch that this
-     * log expects at its offset. Where the log knows no epoch, the batch must have the previous batch's
-     * epoch. Batches before repair_piece.shared_below are exempt. */
+    /* Accept a batch from a replica whose log may have diverged only if the batch has the leader epoch that
+     * this log expects at the batch's offset. Where this log knows no epoch, the batch must have the previous
+     * batch's epoch. Batches before repair_piece.shared_below are exempt. */
     bool needs_known_epoch;
-    /* Only for REPAIR_FILL: the offsets that the operator has given up. Where no source has such an offset,
-     * an empty batch takes its place. If this range isn't empty, other offsets that no source has stay
-     * damaged, and the pass continues instead of failing. */
+    /* Only for REPAIR_FILL: the offsets that the operator has declared lost for good. Where no replica has
+     * such an offset, an empty batch takes its place. If this range isn't empty, other offsets that no
+     * replica has stay damaged, and the repair continues instead of failing. */
     struct offset_range skip;
 };
 
-/* The response of another replica (a source): what it has from the offset that it was asked for up to
- * `end`. */
+/* The response of another replica (the source) to a repair's request for batches. It covers the offsets from
+ * the requested offset up to `end`. */
 struct repair_piece {
     int64_t end;
     /* The source's log may have diverged. A batch is then used only if it has the leader epoch that this log
@@ -69,15 +73,15 @@ struct repair_piece {
     int64_t shared_below; /* before this offset, the source's log hasn't diverged from this log */
     /* The source can't supply these offsets: they are damaged, deleted, or beyond its log's end. */
     bool is_lacking;
-    /* Unless `is_lacking`: all batches that the source has at these offsets. The bytes must stay valid until
-     * the repair needs the next piece, or its task has ended. */
+    /* Unless `is_lacking` is set: all batches that the responding replica has at these offsets. The bytes
+     * must stay valid until repair_needs() asks for more batches, or the repair's task has ended. */
     struct slice batches;
 };
 
 enum repair_outcome {
     OUTCOME_INTERRUPTED,
     OUTCOME_NO_SPACE,
-    OUTCOME_LACKING, /* there is an offset that no source has */
+    OUTCOME_LACKING, /* no replica can supply one of the offsets */
     OUTCOME_MISMATCH,
     OUTCOME_INSTALLED
 };
@@ -86,9 +90,10 @@ struct repair;
 
 /* Returns the offsets of the segment that contains `offset`, without those before the log start offset. */
 struct offset_range repair_segment_offsets(const struct log *log, int64_t offset);
-/* Returns the offsets that one pass should replace in order to repair `offset`. They are those of its
- * segment, and of the directly following damaged segments whose leader epochs the log doesn't know. If those
- * segments were left out, the last repaired epoch would seem to continue through them. */
+/* Returns the offsets that one repair should replace in order to mend `offset`. These are the offsets of the
+ * segment that contains `offset`, and of the directly following damaged segments whose leader epochs the log
+ * doesn't know. If those segments were left out, the last repaired epoch would seem to continue through
+ * them. */
 struct offset_range repair_pass_offsets(const struct log *log, int64_t offset);
 /* Prepares the log for a repair. It rolls the active segment if the repair will replace that segment. The
  * manifest then covers the damaged offsets, so that recovery after a crash doesn't end the log at the damage.

@@ -21,24 +21,27 @@
 #include "log/read.h"
 #include "log/segment/segment.h"
 
-/* Opens a walk that continues a scan after the batches that `seen` summarizes. For a new scan, `seen` is
- * manifest_row_empty(s->base). Close the walk with segment_walk_close(). */
+/* Opens the iterator `w` to check the segment's batches, beginning after the batches that `seen` already
+ * summarizes (their size, end offset and checksum). To begin at the segment's start, pass
+ * manifest_row_empty(s->base) as `seen`. Close the iterator with segment_walk_close(). */
 enum err segment_scan_open(struct segment_walk *w, struct segment *s, const struct manifest_row *seen,
                            size_t ahead);
 /* Reads the next valid batch into *v, and adds it to the summary `seen`. Returns E_CORRUPT_MESSAGE if it has
  * recorded and skipped a damaged part instead. Returns E_EOF when the scan is complete. */
 enum err segment_scan_next(struct segment_walk *w, struct manifest_row *seen, struct batch_view *v);
-/* Does the bookkeeping of segment_scan_next() for a caller that has read the batch itself. `err` and `v` are
- * the results of segment_walk_batch(). */
+/* Adds a batch that the caller has read itself to `seen`, the running summary of a segment's batches. `err`
+ * and `v` are the results of segment_walk_batch(). Like segment_scan_next(), it records and skips a damaged
+ * part, and compares `seen` with the manifest at the segment's end. */
 enum err segment_scan_count(struct segment_walk *w, struct manifest_row *seen, enum err err,
                             const struct batch_view *v);
-/* Continues the scan `seen` until it has reached at least the file position `end`. With INT64_MAX, it
- * completes the scan. Damage is recorded in the segment, and isn't returned as an error. */
+/* Checks the segment's batches that follow those which `seen` summarizes, and adds them to `seen`, until it
+ * has reached at least the file position `end`. With INT64_MAX, it checks up to the segment's end. Damage is
+ * recorded in the segment, and isn't returned as an error. */
 enum err segment_scan_to(struct segment *s, struct manifest_row *seen, int64_t end);
 
-/* Validates the batch headers of a read that has asked for log_limits.checks_header. The read is from
- * `offset`, its first batch `first` is at the file position `at`, and it ends at the position *end. The
- * function may shorten the read by lowering *end. */
+/* Validates the offsets and leader epochs in the batch headers that log_read() is about to return, as
+ * log_limits.checks_header asks. The read begins at `offset`, with the batch `first` at the file position
+ * `at`, and ends at the file position *end. The function may shorten the read by lowering *end. */
 enum err segment_check_headers(struct segment *s, int64_t offset, const struct batch_view *first, int64_t at,
                                const struct log_limits *limits, int64_t *end);
 /* Scans the segment that contains *offset for damage. It then sets *offset to the next segment's base offset,
@@ -46,27 +49,34 @@ enum err segment_check_headers(struct segment *s, int64_t offset, const struct b
  * damage. */
 enum err log_check_segment(struct log *log, int64_t *offset);
 
-/* Adds an appended batch to the segment's manifest row. It also keeps some earlier values of that row in
- * s->past_rows, as starting points for scans. They lie closer together near the segment's end. */
+/* Adds an appended batch to s->row, the segment's size, end offset and checksums for the manifest. It also
+ * keeps some earlier values of s->row in s->past_rows, so that a later check can start in the middle of the
+ * segment. The kept values lie closer together near the segment's end. */
 void segment_extend_row(struct segment *s, const struct batch_view *v);
 void segment_forget_rows_after(struct segment *s, int64_t size);
 
-/* What the scans of a segment keep between calls. A truncation of the log clears it. */
+/* The progress of the checks (scans) that compare a segment's batches with the manifest, kept between calls.
+ * A truncation of the log clears this state. */
 struct segment_scans {
     uint32_t truncations;
-    /* Values of a scan's summary at rising file positions, from where the scan began. Later checks can start
-     * and stop at these "marks". */
+    /* Summaries (size, end offset and checksum) of the segment's batches up to rising file positions, from
+     * where the scan began. Later checks can start and stop at these positions, which are called "marks". */
     VECTOR(struct manifest_row) marks;
-    /* How many of the marks belong to a scan that has matched the manifest. */
+    /* How many entries of `marks` are known to be right, because the scan that computed them has matched the
+     * manifest. */
     int n_confirmed;
-    /* The summaries that a survey has found (stretch.h), at rising file positions. */
+    /* Summaries (size, end offset and checksum) of the segment's batches up to rising file positions, which
+     * another thread has computed from the batch headers (struct survey in stretch.h). */
     VECTOR(struct manifest_row) surveyed;
-    struct manifest_row scrubbed; /* the summary of the batches that the scrub has read so far */
-    /* The offset at which the scrub continues `scrubbed`; 0 if there is none. */
+    /* The size, end offset and checksum of the batches that the scrub (scrub.h) has read so far. */
+    struct manifest_row scrubbed;
+    /* The offset at which the scrub continues to add batches to `scrubbed`; 0 if no scrub of this segment is
+     * under way. */
     int64_t scrub_next;
     struct abort_check *aborts; /* the scrub's check of transactions; may be NULL */
     int64_t aborts_end;         /* `aborts` has seen the batches below this offset */
 };
-/* Returns the state that the segment's scans keep, and creates it if there is none. */
+/* Returns the segment's state for checks against the manifest (s->scans), and creates that state if there is
+ * none. */
 struct segment_scans *segment_scans(struct segment *s);
 void segment_scans_drop(struct segment *s);

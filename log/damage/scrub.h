@@ -26,8 +26,10 @@
 struct log_scrub {
     struct log_task task;
     /* The results, once the task has ended with E_OK. */
-    int64_t next;       /* the offset at which the next stretch begins; >= log_end() if the log is done */
-    bool is_partial;    /* the scrub must run the next stretch too, even if `next` is at the log's end */
+    /* The offset at which the next scrub task should begin; >= log_end() if the whole log is checked. */
+    int64_t next;
+    /* The check isn't finished: run another scrub task from `next`, even if `next` is at the log's end. */
+    bool is_partial;
     int64_t bytes;      /* bytes of the batches that were checked, from the given offset on */
     int64_t bytes_read; /* bytes read from all files, including the read-ahead */
     /* The damaged offsets that weren't known before. The caller frees this set, however the task has
@@ -39,10 +41,11 @@ struct log_scrub {
     /* ---- scrub.c's own ---- */
     int64_t max_bytes;
     struct manifest_row seen;
-    struct abort_check *aborts; /* checks the transactions, if the segment is unscanned */
-    bool active;                /* the segment may grow, and its last index entries may still be in memory */
-    int64_t indexed_offset;     /* the highest offset that the scrub has met in an index entry */
-    bool is_first;              /* the stretch begins at the log's start */
+    /* Checks .txnindex against the batches, if the manifest has no checksums for the segment yet. */
+    struct abort_check *aborts;
+    bool active;            /* the segment may grow, and its last index entries may still be in memory */
+    int64_t indexed_offset; /* the highest offset that the scrub has met in an index entry */
+    bool is_first;          /* this task checks the first bytes of the log */
     bool wrong_manifest;
     int64_t found_generation;   /* the number of the newest manifest file in the directory */
     struct ranges bases;        /* the offsets at which the log has a segment, or may begin a new one */
@@ -51,16 +54,17 @@ struct log_scrub {
     bool check_aborts;
 };
 
-/* Sets up a task that checks one stretch of the log for damage. The stretch begins at `offset`. It ends with
- * its segment, or with the batch that reaches `max_bytes`. */
+/* Sets up a task that checks a part of the log for damage. That part begins at `offset`. It ends with the
+ * segment that contains `offset`, or with the batch that reaches `max_bytes`. */
 void log_scrub_init(struct log_scrub *s, struct log *log, int64_t offset, int64_t max_bytes);
 /* Estimates the bytes of the log from `offset` to its end. */
 int64_t log_scrub_bytes_left(const struct log *log, int64_t offset);
 /* True if all segments have been read once, so that the manifest has checksums for each. Returns false while
  * another thread has the log (lend.h). */
 bool log_is_scanned(const struct log *log);
-/* Returns the offset at which an urgent scrub should begin: the base offset of the first segment that has
- * never been scanned, or else of the segment with the newest records. */
+/* Returns the offset at which an urgent check for damage (a scrub) should begin. That is the base offset of
+ * the first segment for which the manifest has no checksums yet, or else of the segment with the newest
+ * records. */
 int64_t log_scrub_urgent_offset(const struct log *log);
 
 /* Returns the damaged offsets at the log's start, before its first readable batch. The range includes gaps

@@ -22,26 +22,29 @@ struct stretch {
  * Returns E_EOF if there is no such batch. Returns E_OFFSET_NOT_AVAILABLE if the manifest has no checksums
  * for that batch's segment yet. */
 enum err log_find_stretch(struct log *log, int64_t offset, struct stretch *out);
-/* True if the stretch has at most STRETCH_BYTES, or only one batch. */
+/* True if the stretch (a byte range of a segment with known checksums) has at most STRETCH_BYTES, or only one
+ * batch. */
 bool stretch_is_short(const struct stretch *s);
-/* True if `bytes` are the batches of the stretch: their headers match the stretch's checksum, and the batches
- * from the offset `from` on have valid CRCs. The CRCs of earlier batches aren't checked, because damage in
- * deleted records is never repaired. */
+/* True if `bytes` are exactly the batches that the byte range `s` of a segment should have: their headers
+ * match the checksum in `s`, and the batches from the offset `from` on have valid CRCs. The CRCs of earlier
+ * batches aren't checked, because damage in deleted records is never repaired. */
 bool stretch_has_batches(const struct stretch *s, struct slice bytes, int64_t from);
 
-/* A pass over the batch headers of a long stretch, which finds the points at which the stretch can be divided
- * into short ones. */
+/* A pass over the batch headers of a long stretch (a byte range of a segment with known checksums). It
+ * computes checksums at positions in between, so that the range can then be read and checked in short
+ * parts. */
 struct survey {
     struct stretch of;
-    /* The summary of the batches so far. It begins as of.before, and seen.size is the file position of the
-     * next bytes to read. */
+    /* The size, end offset and checksum of the segment's batches that the survey has passed so far. It begins
+     * as of.before, and seen.size is the file position of the next bytes to read. */
     struct manifest_row seen;
     VECTOR(struct manifest_row) rows;
 };
-/* Continues the survey with `bytes`, read from the file position s->seen.size. Returns false if the bytes
- * aren't those that the manifest describes. The survey is complete when s->seen.size equals
- * s->of.after.size. */
+/* Continues the pass over a segment's batch headers with `bytes`, which the caller has read from the file
+ * position s->seen.size. Returns false if the bytes aren't those that the manifest describes. The pass is
+ * complete when s->seen.size equals s->of.after.size. */
 bool survey_add(struct survey *s, struct heap *heap, struct slice bytes);
-/* Stores the result of a complete survey in its segment, so that log_find_stretch() returns short stretches
- * there. The log must not have been truncated or rewritten since the survey began. */
+/* Stores the intermediate checksums that the completed survey `s` has computed in their segment, so that
+ * log_find_stretch() returns short byte ranges there. The log must not have been truncated or rewritten since
+ * the survey began. */
 void log_keep_survey(struct log *log, const struct survey *s);

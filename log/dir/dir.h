@@ -35,12 +35,14 @@ struct log_dir {
     char *path;
     bool offline;             /* the directory has failed for good: its logs return E_KAFKA_STORAGE_ERROR */
     enum err why;             /* the error that took it offline */
-    const char *failed_while; /* the operation that got that error */
+    const char *failed_while; /* the operation whose error took the directory offline */
     bool deletions_unsynced;  /* log_delete_unsynced() has renamed a log, and the rename isn't synced yet */
     bool full;                /* the disk is full: appends get E_FULL until there is space */
-    int64_t full_retry_ms;    /* wall clock: no append is attempted before this time */
-    int64_t budget;           /* bytes that may be appended without checking the free space again */
-    int64_t budget_until_ms;  /* when that budget expires */
+    /* After the disk was found full, no append is attempted before this wall-clock time. */
+    int64_t full_retry_ms;
+    int64_t budget; /* bytes that may be appended without checking the free space again */
+    /* The time after which `budget` is invalid, and the free space is checked again. */
+    int64_t budget_until_ms;
     unsigned budget_releases; /* the value of log_env_config.reserve_releases when `budget` was set */
     struct list removals;     /* files that wait to be deleted, by due time (removals.h) */
 };
@@ -73,12 +75,14 @@ bool log_dir_ignores_case(struct io *io, const char *dir);
 /* Checks that this process can write to the directory, its lock file, its partitions and their segments. */
 enum err log_dir_check_writable(struct io *io, const char *dir, struct arena *a, const char **obstacle);
 
-/* How the last process left this directory. Read once at the start, before anything is written. */
+/* How the previous broker process left this log directory. It is read once at the start, before anything is
+ * written. */
 struct log_dir_last_run {
     bool clean;     /* the process shut down cleanly, so no recovery is needed */
     bool same_boot; /* the machine hasn't restarted since, so the page cache has survived */
-    /* The next three fields are set only after a clean shutdown. The last process may have registered with
-     * the controller without learning its broker epoch, so its incarnation id is saved too. */
+    /* `broker_epoch`, `incarnation` and `is_complete` are set only after a clean shutdown. The previous
+     * broker process may have registered with the controller without learning its broker epoch, so its
+     * incarnation id is saved too. */
     int64_t broker_epoch;    /* the process's last known broker epoch; -1 if it knew none */
     struct uuid incarnation; /* the process's incarnation id; zero if the marker file has none */
     bool is_complete;        /* the process knew that its logs lacked no records */
@@ -90,9 +94,9 @@ struct log_dir_last_run {
 enum err log_dir_last_run_read(struct io *io, const char *dir, struct log_dir_last_run *out);
 /* Durably removes the clean-shutdown marker, and writes the boot id if it has changed. */
 enum err log_dir_mark_running(struct io *io, const char *dir, const struct log_dir_last_run *past);
-/* Takes over a log directory that Kafka has used. Call it before Kafka's checkpoint files are replaced. It
- * creates weir-from-kafka, and removes weir-topic-checkpoint, whose topic ids don't apply to the rows that
- * Kafka has written. */
+/* Marks a log directory as one that Kafka has used, by creating the file weir-from-kafka. It also removes
+ * weir-topic-checkpoint, whose topic ids don't apply to the checkpoints that Kafka has written. Call it
+ * before weir replaces Kafka's checkpoint files. */
 enum err log_dir_take_from_kafka(struct io *io, const char *dir);
 /* Writes the clean-shutdown marker. Call it after all logs are closed. */
 enum err log_dir_mark_clean(struct io *io, const char *dir, int64_t broker_epoch, struct uuid incarnation,

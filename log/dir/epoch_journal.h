@@ -30,8 +30,9 @@
 #define EPOCH_START_UNKNOWN INT64_MAX
 
 struct epoch_journal;
-/* Opens the journal in `dir`, which must outlive the journal. Missing and damaged files are no error. It then
- * appends the encoded `entries`. If the disk is full, the next write stores those entries instead. */
+/* Opens the journal in `dir`, and then appends `entries`, which epoch_journal_encode() has built. `dir` must
+ * outlive the journal. Missing and damaged files are no error. If the disk is full, the journal's next write
+ * stores those entries instead. */
 enum err epoch_journal_open(struct io *io, const char *dir, struct slice entries, struct epoch_journal **out);
 void epoch_journal_drop(struct epoch_journal *j);
 /* Adds the partition's stored leader epochs to `out`, as they were when the journal was opened. Any loop may
@@ -46,7 +47,8 @@ struct epoch_journal_filter {
     const void *arg;
 };
 
-/* Appends the entry of one partition to the buffer `entries`. It does no I/O. */
+/* Encodes the leader epochs of one partition as a journal entry, and appends that entry to the buffer
+ * `entries`. It does no I/O. */
 void epoch_journal_encode(struct bytes *entries, struct uuid topic_id, int32_t partition,
                           const struct epochs *epochs);
 /* Writes and syncs `entries`, which epoch_journal_encode() has built. They are on disk if the call succeeds.

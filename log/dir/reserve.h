@@ -17,12 +17,12 @@
 #define LOG_RESERVE_FILE "weir-reserve"
 enum { LOG_RESERVE_BYTES = 1 << 20, LOG_KEEP_FREE_BYTES = 2 * LOG_RESERVE_BYTES };
 
-/* Checks the disk's free space, and deletes or writes the reserve file accordingly. Sets *on_reserve to true
- * while the disk is too full to have the file. Call it at startup, when a write finds no space, and from time
- * to time while *on_reserve is true.
- * A newly written file is synced. Before it deletes the file, it increments *releases, unless that is NULL
- * (see log_env_config.reserve_releases). It fails only if the disk fails. Unknown free space counts as
- * enough. */
+/* Checks the disk's free space. If the disk is full, it deletes the file weir-reserve, so that metadata can
+ * use that space. If there is room again, it writes and syncs the file. Sets *on_reserve to true while the
+ * disk is too full to have the file. Call it at startup, when a write finds no space, and from time to time
+ * while *on_reserve is true.
+ * Before it deletes the file, it increments *releases, unless `releases` is NULL (see
+ * log_env_config.reserve_releases). It fails only if the disk fails. Unknown free space counts as enough. */
 enum err log_reserve_update(struct io *io, const char *dir, atomic_uint *releases, bool *on_reserve);
 /* Probes whether the disk responds: it returns once the disk has completed a small write. It overwrites one
  * sector of the reserve file and syncs it, which needs no free space. Without a reserve file, it syncs the

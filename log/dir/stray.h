@@ -13,12 +13,13 @@
 #include "proto/batch.h"
 #include "proto/uuid.h"
 
-/* Why a partition's directory is a stray. Directory names store these numbers, so they must not change. The
- * causes after STRAY_MOVED are reasons to keep a stray, which broker/data/replica/strays/stray_rules.h
- * decides on. */
+/* Why a partition's directory is a stray: a directory that this node no longer serves, but hasn't deleted.
+ * Directory names store these numbers, so they must not change. The causes after STRAY_MOVED are reasons to
+ * keep a stray, which broker/data/replica/strays/stray_rules.h decides on. */
 enum stray_cause {
-    STRAY_UNEXPLAINED, /* the directory's name has no note */
-    STRAY_MOVED,       /* the metadata has given the replica to another broker */
+    /* The directory's name stores no cause, for example because Kafka has chosen the name. */
+    STRAY_UNEXPLAINED,
+    STRAY_MOVED, /* the metadata has given the replica to another broker */
     STRAY_BEFORE_UNCLEAN_EPOCH,
     STRAY_DIFFERS,
     STRAY_DAMAGED,
@@ -31,8 +32,9 @@ struct stray_note {
 };
 struct stray_note stray_note_of(const char *name);
 
-/* Renames dir/name, a partition's directory or a stray, to a stray name that stores `note`. It doesn't sync.
- * *renamed is the new name, which the caller frees even after an error. */
+/* Renames the partition directory dir/name to a name that ends in -stray, and that encodes the cause and the
+ * high watermark in `note`. The directory may already have such a name. The rename isn't synced. *renamed is
+ * the new name, which the caller frees even after an error. */
 enum err stray_rename(struct io *io, const char *dir, const char *name, struct stray_note note,
                       char **renamed);
 /* Renames dir/name, a partition's directory or a stray, to a name that ends in -delete, and syncs the rename.
@@ -54,7 +56,8 @@ struct stray_cut {
  * It reads from the nearest index entry on. */
 enum err stray_find_cut(struct io *io, const char *dir, const char *name, int64_t offset,
                         struct stray_cut *out);
-/* Copies the bytes of the stray that follow `cut` to weir-set-aside files (set_aside.h), labelled as not
- * known to be committed. Returns E_FULL if the disk has too little room. */
+/* Saves the bytes of the stray directory dir/name that follow the position `cut`, by copying them to
+ * weir-set-aside files (set_aside.h). The copies are labelled as not known to be committed. Returns E_FULL if
+ * the disk has too little room. */
 enum err stray_set_rest_aside(struct io *io, const char *dir, const char *name, struct uuid topic_id,
                               const struct stray_cut *cut);

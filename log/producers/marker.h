@@ -20,5 +20,6 @@ void marker_build(const struct marker *m, int64_t now_ms, struct bytes *out);
 /* Parses a transaction marker into *m. Returns false if the batch isn't a marker, or if compaction has
  * removed its record. The whole batch must be in memory. */
 bool marker_read(const struct batch_view *v, struct marker *m);
-/* Fills *b from a batch. A control batch must be completely in memory, because its marker is read. */
+/* Fills *b with the fields of the batch `v` that the producer state needs. A control batch must be completely
+ * in memory, because its transaction marker is read. */
 void producer_batch_from_view(const struct batch_view *v, struct producer_batch *b);

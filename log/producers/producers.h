@@ -28,7 +28,8 @@
 
 enum { PRODUCER_BATCHES_MAX = 5, PRODUCERS_MAX = 100000 };
 
-/* What producers_check() and producers_apply() need to know of a batch; only the latter uses the offsets. */
+/* What producers_check() and producers_apply() need to know of a batch. producers_check() uses only the
+ * difference between the two offsets. */
 struct producer_batch {
     int64_t producer_id; /* must not be -1 */
     int64_t base_offset;
@@ -38,10 +39,12 @@ struct producer_batch {
     int32_t base_sequence; /* -1 if the batch has no sequence number */
     int16_t epoch;
     bool transactional;
-    bool control;               /* an end-of-transaction marker */
-    bool aborts;                /* the marker aborts the transaction */
-    int32_t coordinator_epoch;  /* only for a marker */
-    int8_t transaction_version; /* see struct log_append; only producers_check() uses it */
+    bool control;              /* an end-of-transaction marker */
+    bool aborts;               /* the marker aborts the transaction */
+    int32_t coordinator_epoch; /* only for a marker */
+    /* The version of the transaction protocol (KIP-890), as in struct log_append; only for
+     * producers_check(). */
+    int8_t transaction_version;
 };
 
 /* One of a producer's last five batches, which is remembered in order to recognize a retry. */
@@ -67,14 +70,14 @@ struct producer {
 struct unstable {
     int64_t first;    /* the transaction's first offset */
     int64_t marker;   /* the offset of its marker; -1 while it is open */
-    int64_t began_ms; /* when it began; see producers_oldest_open_ms() */
+    int64_t began_ms; /* when the transaction began; see producers_oldest_open_ms() */
 };
 
 /* An aborted transaction, as an entry of a .txnindex file stores it (segment/aborted.h). */
 struct aborted {
     int64_t producer_id;
     int64_t first;
-    int64_t last; /* offset of its marker */
+    int64_t last; /* the offset of the transaction's abort marker */
     /* The last stable offset after the marker. No transaction that was aborted later begins below it. */
     int64_t stable;
 };
@@ -82,7 +85,7 @@ struct aborted {
 struct producers {
     struct heap *heap;
     uint64_t seed;
-    struct producer *rows; /* in order of first appearance */
+    struct producer *rows; /* the producers, in the order of their first appearance */
     /* A hash table by producer id, with open addressing; a slot has the index in `rows` + 1. */
     uint32_t *index;
     uint32_t n;
@@ -119,7 +122,8 @@ static inline int64_t producer_last_offset(const struct producer *r)
 /* True if `b` is the newest batch that the state of the producer `r` remembers. Always false for a marker. */
 bool producer_ends_with(const struct producer *r, const struct producer_batch *b);
 
-void producers_init(struct producers *p, struct heap *h, uint64_t seed); /* seed: from io_random */
+/* `seed` is a random number for the hash table, from io_random(). */
+void producers_init(struct producers *p, struct heap *h, uint64_t seed);
 void producers_drop(struct producers *p);
 void producers_clear(struct producers *p, int64_t end); /* removes all producers; sets p->end */
 
@@ -139,7 +143,8 @@ enum err producers_check(const struct producers *p, const struct producer_batch 
 /* Updates the producer state for a batch that has been appended to the log, and moves p->end past the
  * batch. */
 void producers_apply(struct producers *p, const struct producer_batch *b);
-/* Moves p->end past batches that have no producer. */
+/* Raises p->end, the offset up to which the state reflects the log, to `end`. It is for batches that have no
+ * producer id. */
 void producers_advance(struct producers *p, int64_t end);
 /* Adds a producer from a snapshot. If the same producer id is added twice, the later `row` counts. */
 void producers_put(struct producers *p, const struct producer *row);
@@ -149,7 +154,8 @@ int64_t producers_last_stable_offset(struct producers *p, int64_t hw);
 /* Returns true, and describes the transaction in *out, if the batch is a marker that aborts a transaction
  * with records in this partition. Call this before producers_apply(). */
 bool producers_describe_abort(const struct producers *p, const struct producer_batch *b, struct aborted *out);
-/* Records a transaction whose marker may not be replicated. Does nothing if a transaction with the same first offset is known. */
+/* Adds a transaction to those that hold back the last stable offset, because its marker may not be replicated
+ * yet. Does nothing if a transaction with the same first offset is already known. */
 void producers_unstable_put(struct producers *p, struct unstable u);
 /* Returns for how many ms the oldest open transaction has been open, or -1 if none is open. The log's files
  * don't say when a batch was appended. So for a transaction that was loaded from the disk, the producer's

@@ -37,17 +37,19 @@ void snapshot_encode(const struct producers *p, struct bytes *out);
  * E_MALFORMED or E_CORRUPT_MESSAGE, and adds nothing. */
 enum err snapshot_decode(struct producers *p, struct slice s);
 
-/* Like snapshot_decode(), but `p` must be empty, and the snapshot is also invalid if it describes a record at
- * or after `offset`. */
+/* Loads the producers from `s`, the content of the snapshot file for `offset`, into the empty state `p`.
+ * Returns an error if the snapshot is invalid, which includes that it describes a record at or after
+ * `offset`. */
 enum err snapshot_decode_at(struct producers *p, struct slice s, int64_t offset);
 
-/* Writes the snapshot for offset p->end, unless it exists already. Until it is synced, a power cut may tear the file. */
+/* Writes the producer state `p` to the snapshot file for the offset p->end, unless that file exists already.
+ * The file isn't synced, so a power cut may leave it incomplete. */
 enum err snapshot_write(struct producers *p, struct io *io, const char *dir);
 /* Opens the newest snapshot, so that the caller can sync it together with other files. */
 enum err snapshot_open(const struct producers *p, struct io *io, const char *dir, struct file **out);
 enum err snapshot_sync(struct io *io, const char *dir, int64_t offset);
 
-/* Fills an empty `p` from the file for that offset. */
+/* Fills the empty producer state `p` from the snapshot file for `offset` in the directory `dir`. */
 enum err snapshot_read(struct producers *p, struct io *io, const char *dir, int64_t offset);
 /* Replaces the state in `p` by the newest valid snapshot whose offset is in (log_start, log_end], without the
  * expired producers. It deletes the snapshot files outside that range, and damaged ones. The caller must then

@@ -37,9 +37,9 @@ struct recovery {
 /* Lists the files of a partition's directory. Call listing_drop(out) whatever the result. */
 enum err listing_read(struct io *io, const char *dir, struct listing *out);
 void listing_drop(struct listing *l);
-/* Adds a segment to the log for each listed .log file whose base offset is at least `from`. The new segments
- * have empty manifest rows. Removes the *.deleted and *.tmp files, and the files of all other segments that
- * the log doesn't have. */
+/* Adds a segment to r->log for each .log file in r->listing whose base offset is at least `from`. The new
+ * segments' sizes and checksums (segment.row) are still empty. It also removes the *.deleted and *.tmp files,
+ * and the files of all other segments that the log doesn't have. */
 enum err listing_add_segments(struct recovery *r, int64_t from);
 bool listing_has_file(const struct listing *l, int64_t base, enum segment_file kind);
 /* Durably creates the file <offset>.recovery, so that after a crash the next recovery scans the log from
@@ -48,8 +48,9 @@ enum err recovery_write_limit(struct recovery *r, int64_t offset);
 enum err recovery_remove_limit(struct recovery *r);
 
 /* ---- tail.c: the batches that were appended after the last checkpoint ---- */
-/* Scans the batches that the manifest doesn't describe yet, from the segment with index `i` on. Keeps the
- * unbroken run of valid batches, adds them to the segments' manifest rows, and removes all that follows. */
+/* Scans the batches that the manifest doesn't describe yet, from the segment with the index `i` on. It keeps
+ * the batches up to the first invalid one, and adds them to their segments' sizes and checksums
+ * (segment.row). It removes all that follows from the log. */
 enum err recovery_scan_tail(struct recovery *r, uint32_t i);
 /* Truncates the segment's .log file to s->row.size. */
 enum err recovery_cut_segment(struct recovery *r, struct segment *s);
@@ -62,7 +63,7 @@ enum err recovery_count_index_rows(struct segment *s, int64_t limit, uint32_t *i
 enum err recovery_index_tail(struct segment *s, int64_t from);
 
 /* ---- adopt.c, recover_epochs.c: a log without a manifest ---- */
-/* Builds the state of a log without a manifest from its files: the segments' rows, the start offset and the
- * recovery point. */
+/* Builds the state of a log that has no manifest from the log's files: each segment's size and end offset
+ * (segment.row), the log start offset and the recovery point. */
 enum err recovery_adopt_files(struct recovery *r);
 enum err recovery_adopt_epochs(struct recovery *r);

@@ -23,11 +23,13 @@ enum tail {
     TAIL_HAS_HOLE,  /* a sector of the batch is all zeros */
     TAIL_DAMAGED
 };
-/* Classifies the invalid batch at the position `at` of a file that has `size` bytes. */
+/* Tells from the bytes of an invalid batch whether a crash can explain it, or whether the disk has damaged
+ * it, and sets *out accordingly. The batch is at the position `at` of a file that has `size` bytes. */
 enum err tail_classify(struct heap *h, struct file *file, int64_t at, int64_t size, enum tail *out);
 /* Sets *out to the position where a preallocated file's trailing zeros begin, rounded up to a sector. It is `at` if only zeros
  * follow `at`, and `size` if the file isn't preallocated. */
 enum err tail_find_unused(const struct log *log, struct file *file, int64_t at, int64_t size, int64_t *out);
-/* Sets *out to the position where the file's trailing zeros begin, like tail_find_unused(), but also for a
- * file that isn't preallocated. *out is rounded up to a sector, so it may lie beyond the file's end. */
+/* Sets *out to the position where the zeros at the file's end begin, searching no further back than `at`.
+ * Unlike tail_find_unused(), it does so whether or not the file is preallocated. *out is rounded up to a
+ * sector, so it may lie beyond the file's end. */
 enum err tail_find_final_zeros(struct heap *h, struct file *file, int64_t at, int64_t *out);

@@ -24,8 +24,8 @@ enum { ABORTED_ROW = 34 };
 void aborted_encode(const struct aborted *a, uint8_t row[ABORTED_ROW]);
 /* Appends the aborted transaction `a` to the segment's .txnindex. On an error nothing is added. */
 enum err aborted_add(struct segment *s, const struct aborted *a);
-/* Removes the .txnindex row that aborted_add() has just added. `old_crc` is s->row.aborted_crc from before
- * that call. It reads nothing from the disk, so a serving loop may call it. */
+/* Removes the .txnindex entry that aborted_add() has just added. `old_crc` is s->row.aborted_crc from before
+ * that call. It reads nothing from the disk, so an event loop that must not block may call it. */
 enum err aborted_undo_add(struct segment *s, uint32_t old_crc);
 /* Sets row->aborted_n and row->aborted_crc to describe only the .txnindex entries whose markers are before
  * `offset`. Returns E_MALFORMED if the file differs from what the manifest says (s->row). */

@@ -12,8 +12,8 @@
 #pragma once
 #include "log/segment/segment.h"
 
-/* A serving loop scans at most this many bytes for damage or timestamps. A longer scan is left to
- * log_reindex(). */
+/* An event loop that serves clients scans at most this many bytes of a segment for damage or timestamps. A
+ * longer scan is left to log_reindex(), on another thread. */
 enum { COLD_SCAN_MAX = 4 << 20 };
 enum reindex { REINDEX_TIMESTAMPS = 1, REINDEX_INDEXES = 2, REINDEX_ABORTED = 4 };
 
@@ -21,14 +21,15 @@ struct cold { /* the state of the current read; each log_env has one */
     bool active;
     enum inspect inspect; /* the mode for file_inspect(), or 0 for ordinary reads */
     size_t peeked;        /* bytes that this call has read */
-    /* After E_COLD: the range to bring into the page cache. If its `file` is NULL, log_reindex() is needed
-     * instead. */
+    /* After E_COLD: the file range that the read needs in the page cache. If needed.file is NULL, the read
+     * needs log_reindex() to run instead. */
     struct log_range needed;
 };
 
 void cold_begin(struct log *log);
-/* Ends a read that cold_begin() has begun. `err` is the read's result, and the return value is the error for
- * the read's caller. If that is E_COLD, *needed receives the file range to bring into the page cache. */
+/* Ends a read that must not wait for the disk, and that cold_begin() has begun. `err` is the read's result,
+ * and the return value is the error for the read's caller. If that is E_COLD, *needed receives the file range
+ * to bring into the page cache. */
 enum err cold_end(struct log *log, enum err err, struct log_range *needed);
 /* Makes `view`, a task's private copy of a log (task.h), read its files with file_inspect() in the mode `how`
  * from now on. cold.peeked counts the bytes that it reads. */
@@ -40,14 +41,18 @@ bool cold_is_active(const struct segment *s);
  * batch as damaged. */
 enum err cold_read(struct segment *s, enum segment_file kind, struct file *file, int64_t at, void *to,
                    size_t len, size_t *got);
-/* Announces that the current call will read `bytes` more of the .log file. If the call then ends with E_COLD,
- * it asks for all those bytes at once. */
+/* Notes that the read which is under way will need `bytes` more of the segment's .log file. If that read then
+ * ends with E_COLD, because some bytes aren't in the page cache, it asks its caller to load all those bytes
+ * at once. */
 void cold_expect(struct segment *s, size_t bytes);
-/* Interrupts a long scan by returning E_COLD. The range that it asks for begins at the position `at` of the
- * .log file, where the next call continues. */
+/* Interrupts a long scan of the segment, so that the event loop isn't stalled, and returns E_COLD. The caller
+ * of the read is asked to bring the .log file from the position `at` on into the page cache. The next read
+ * continues the scan there. */
 enum err cold_pause(struct segment *s, int64_t at);
-/* Marks the segment so that log_reindex() will rebuild `what`, and returns E_COLD. */
+/* Marks the segment so that log_reindex() will rebuild `what` on another thread. Returns E_COLD, which ends
+ * the read that is under way. */
 enum err cold_defer_reindex(struct segment *s, enum reindex what);
-/* Call it before scanning `bytes` of a segment for damage. Returns E_COLD if that is too much for a serving
- * loop. log_reindex() will then find the damage. */
+/* Checks whether the read that is under way may scan `bytes` of the segment for damage. Returns E_COLD if
+ * that would stall an event loop that serves clients. log_reindex() will then find the damage, on another
+ * thread. */
 enum err cold_check_scan(struct segment *s, int64_t bytes);

@@ -57,12 +57,13 @@ struct segment {
      * same for .timeindex. */
     uint32_t index_n;
     uint32_t time_n;
-    uint32_t aborted_n;          /* entries that .txnindex has; row.aborted_n is how many it must have */
-    uint32_t snapshot_crc;       /* CRC of the producer snapshot at `base`; 0 if none is known */
-    uint8_t unsynced;            /* bit (1 << kind) for each enum segment_file that needs a sync */
-    uint8_t syncing;             /* like `unsynced`, for the files that a running sync includes (sync.c) */
-    uint8_t to_reindex;          /* what log_reindex() has to rebuild: enum reindex (cold.h) */
-    bool unscanned : 1;          /* `row` is incomplete until a scan has read all batches (manifest.h) */
+    uint32_t aborted_n;    /* entries that .txnindex has; row.aborted_n is how many it must have */
+    uint32_t snapshot_crc; /* CRC of the producer snapshot at `base`; 0 if none is known */
+    uint8_t unsynced;      /* bit (1 << kind) for each enum segment_file that needs a sync */
+    uint8_t syncing;       /* like `unsynced`, for the files that a running sync includes (sync.c) */
+    uint8_t to_reindex;    /* what log_reindex() has to rebuild: enum reindex (cold.h) */
+    /* The checksums in `row` are unknown until all batches have been read once (manifest.h). */
+    bool unscanned : 1;
     bool rebuilt : 1;            /* this process has tried to rebuild the indexes */
     bool max_indexed : 1;        /* .timeindex already has max_timestamp; loaded together with indexed_at */
     bool finished : 1;           /* the indexes are complete and written to their files */
@@ -70,8 +71,9 @@ struct segment {
     bool rebuilding : 1;         /* the indexes are being rebuilt in ".tmp" files */
     bool preallocated : 1;       /* the file is longer than `size` */
     struct damage *damage;       /* the list of the segment's known damaged parts (damage.h) */
-    struct segment_scans *scans; /* the state of scans in progress (scan.h); usually NULL */
-    /* Earlier values of `row`, from which a scan can start in the middle of the segment (scan.h). */
+    struct segment_scans *scans; /* the progress of checks against the manifest (scan.h); usually NULL */
+    /* Values that `row` (the size, end offset and checksums) had when the segment was shorter. A check of the
+     * batches can start from such a value, in the middle of the segment (scan.h). */
     VECTOR(struct manifest_row) past_rows;
     struct log_file *files[SEGMENT_FILES];
     struct segment_tail *tail; /* new index entries and the latest batches' positions; NULL while idle */
@@ -84,7 +86,7 @@ struct segment *segment_new(struct log *log, int64_t base, const char *suffix);
 struct segment *segment_copy(struct log *log, const struct segment *s);
 /* Gives `s` the timestamps and the damage that were found through `copy`, a segment_copy() of it. */
 void segment_learn_from(struct segment *s, const struct segment *copy);
-/* Closes the files too; index entries that aren't written yet are lost. */
+/* Frees the segment, and closes its files. Index entries that aren't written to the files yet are lost. */
 void segment_free(struct segment *s);
 /* Returns the path dir/name/<base>.<kind><suffix>. The caller frees it. */
 char *segment_path(const struct segment *s, enum segment_file kind, const char *suffix);
@@ -104,7 +106,8 @@ void segment_files_close(struct segment *s);
  * offline. */
 enum err segment_append(struct segment *s, const struct slice *bytes, int n, const struct batch_view *batches,
                         int batches_n);
-/* index.interval.bytes, but at most 1 MiB, because each read scans the batch headers from the nearest index entry on. */
+/* Returns the bytes between two index entries: index.interval.bytes, but at most 1 MiB, because each read
+ * scans the batch headers from the nearest index entry on. */
 int32_t segment_index_interval(const struct segment *s);
 /* Updates the indexes and timestamps for the batch at position `at` of the .log file. Called by segment_append() and by recovery. */
 enum err segment_index_batch(struct segment *s, const struct batch_view *b, int64_t at);
@@ -112,7 +115,8 @@ enum err segment_index_batch(struct segment *s, const struct batch_view *b, int6
  * the disk. */
 enum err segment_load_for_appends(struct segment *s);
 bool segment_is_loaded_for_appends(const struct segment *s);
-enum err segment_tail_write(struct segment *s); /* writes the buffered index rows */
+/* Writes the index entries that wait in memory to .index and .timeindex. */
+enum err segment_tail_write(struct segment *s);
 /* Completes the indexes, and cuts off preallocated space. It is called when the segment is rolled, or the log
  * is closed. */
 enum err segment_finish(struct segment *s);
@@ -124,7 +128,8 @@ void segment_release_files(struct segment *s);
 /* Drops all index data that the segment has in memory, including entries that aren't written to the files
  * yet. */
 void segment_indexes_forget(struct segment *s);
-/* Like segment_indexes_forget(), and also closes both index files. */
+/* Drops all index data that the segment has in memory, including unwritten entries, and closes both index
+ * files. */
 void segment_indexes_close(struct segment *s);
 enum err segment_indexes_install(struct segment *s); /* renames rebuilt indexes into place, durably */
 /* Renames all of the segment's files so that they have this suffix. Missing files are skipped. */
@@ -134,9 +139,10 @@ enum err segment_rename(struct segment *s, const char *suffix);
 enum err segment_mark_deleted(struct segment *s);
 enum err segment_sync(struct segment *s); /* syncs the segment's files that have unsynced changes */
 
-/* Scans the segment, records all damage, and rebuilds both indexes. On a loop that must not wait (cold.h), it
- * leaves that work to log_reindex() and returns E_COLD, but only once. If that rebuild hasn't helped, it
- * returns E_OK, and the caller has to do without the index. */
+/* Scans the segment, records all damage, and rebuilds both indexes. An event loop that must not wait for the
+ * disk (cold.h) can't do that. There the first call leaves the work to log_reindex(), and returns E_COLD. If
+ * the index still seems wrong after that rebuild, later calls return E_OK without rebuilding, and the caller
+ * has to do without the index. */
 enum err segment_rebuild_indexes(struct segment *s);
 
 /* Returns the distance in bytes between index entries beyond which the index counts as too sparse. A correct
@@ -164,13 +170,14 @@ struct segment_walk {
     uint8_t near[4096]; /* serves as `buf` if the read-ahead is small */
 };
 enum err segment_walk_open(struct segment_walk *w, struct segment *s, size_t ahead);
-/* Opens a walk at the batch of the last index entry at or before `offset`. If the entry doesn't match the
- * batch that it points to, the indexes are rebuilt first. */
+/* Opens the iterator `w` at the batch that the last index entry at or before `offset` points to. If the entry
+ * doesn't match that batch, the indexes are rebuilt first. */
 enum err segment_walk_to(struct segment_walk *w, struct segment *s, int64_t offset, size_t ahead);
-/* Like segment_walk_to(), but returns E_MALFORMED if the index entry doesn't match its batch, and rebuilds
- * nothing. */
+/* Opens the iterator `w` at the batch that the last index entry at or before `offset` points to. Unlike
+ * segment_walk_to(), it returns E_MALFORMED if the entry doesn't match that batch, and rebuilds nothing. */
 enum err segment_walk_row(struct segment_walk *w, struct segment *s, int64_t offset, size_t ahead);
-/* Opens a walk at `offset`, or later if all batches in between are older than `timestamp`. */
+/* Opens the iterator `w` for a search by timestamp. The iterator begins near `offset`, or later if the time
+ * index shows that all batches in between are older than `timestamp`. */
 enum err segment_walk_time(struct segment_walk *w, struct segment *s, int64_t timestamp, int64_t offset,
                            size_t ahead);
 /* Reads the next batch's header into *v, and sets v->p to NULL. Damaged parts are skipped. Offsets that are
@@ -179,7 +186,7 @@ enum err segment_walk_head(struct segment_walk *w, struct batch_view *v);
 /* Reads and validates the next batch, which stays in memory until the next call. Returns E_CORRUPT_MESSAGE,
  * without advancing the walk, if the batch is damaged. */
 enum err segment_walk_batch(struct segment_walk *w, struct batch_view *v);
-/* Rewinds the walk by one batch, so that `v`, the batch just read, comes next again. */
+/* Rewinds the iterator by one batch, so that `v`, the batch just read, comes next again. */
 void segment_walk_back(struct segment_walk *w, const struct batch_view *v);
 enum err segment_walk_skip_damage(struct segment_walk *w); /* skips the damaged part at w->at */
 void segment_walk_close(struct segment_walk *w);

@@ -17,6 +17,7 @@ struct object_filter {
 void object_filter_init(struct object_filter *f, struct bucket_call *c, int64_t expected_objects,
                         size_t bytes_max, int probes_max);
 void object_filter_drop(struct object_filter *f);
-/* `key` is the object's object_key(), here and in object_filter_may_have(). */
+/* object_filter_add() adds an object to the filter, and object_filter_may_have() tests for an object. `key`
+ * is the object's object_key(). */
 void object_filter_add(struct object_filter *f, uint64_t key);
 bool object_filter_may_have(const struct object_filter *f, uint64_t key);

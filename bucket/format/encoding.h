@@ -33,7 +33,7 @@ enum { READ_ATTEMPTS = 2 };
 #define COMPARE(a, b) (((a) > (b)) - ((a) < (b)))
 
 void encode_int(struct bytes *to, int size, uint64_t value);
-void encode_slice(struct bytes *to, struct slice s); /* a 4-byte length, then the bytes */
+void encode_slice(struct bytes *to, struct slice s); /* appends a 4-byte length, and then the bytes of `s` */
 void encode_header(struct bytes *to, int kind);
 void encode_id(struct bytes *to, const struct object_id *id);
 void encode_ref(struct bytes *to, const struct object_ref *ref);
@@ -79,7 +79,8 @@ static inline int64_t decode_natural(struct decoder *d, int size)
 /* Reads the length of a list. The decoder fails if the remaining bytes can't hold that many elements of
  * `element_size` bytes. */
 int decode_count(struct decoder *d, size_t element_size);
-struct slice decode_slice(struct decoder *d); /* returns a copy in the decoder's arena */
+/* Reads a length and that many bytes, and returns a copy in the decoder's arena. */
+struct slice decode_slice(struct decoder *d);
 struct uuid decode_uuid(struct decoder *d);
 struct object_id decode_id(struct decoder *d);
 struct object_ref decode_ref(struct decoder *d);
@@ -92,7 +93,8 @@ struct run_page decode_page_summary(struct decoder *d);
     ((vec)->n = (vec)->capacity = decode_count(d, element_size),                                             \
      (vec)->v = arena_alloc((d)->arena, (size_t)(vec)->n * sizeof(*(vec)->v)))
 
-/* Decodes and checks the fields of one kind of document. */
+/* Decodes the fields of one kind of bucket object, such as a restore point, from `d` into *out. It sets
+ * d->failed if a field is invalid. */
 typedef void (*decode_fn)(struct decoder *d, void *out);
 
 /* Checks, before `fields` are written to the bucket, that a reader would accept them: it runs `decode` on
@@ -107,12 +109,13 @@ enum err document_write(struct bucket_call *c, enum object_kind kind, struct obj
                         struct slice fields, struct object_ref *out);
 enum err document_read(struct bucket_call *c, const struct object_ref *ref, struct arena *a, decode_fn decode,
                        void *out);
-/* sealed_write() and sealed_read() are for objects that nothing refers to. No reference has their checksum,
- * so only the checksum at the object's own end (its seal) protects them. */
+/* sealed_write() uploads `fields` as the object `name`, and sealed_read() downloads such an object and
+ * decodes it into *out. Both are for objects that no other object refers to. No reference has the checksum of
+ * such an object, so only a checksum at the object's own end (its seal) protects it. */
 enum err sealed_write(struct bucket_call *c, const char *name, int kind, struct slice fields);
 enum err sealed_read(struct bucket_call *c, const char *name, struct arena *a, decode_fn decode, void *out);
-/* Appends the checksum (seal) to `object`, and uploads it as `name`. It is for a writer that has encoded the
- * header and the document itself. */
+/* Appends a checksum (the seal) to the bytes in `object`, and uploads them under `name`. It is for a writer
+ * that has encoded the object's header and content itself, instead of calling sealed_write(). */
 enum err put_sealed(struct bucket_call *c, const char *name, struct bytes *object);
 uint64_t seal_of(const char *name, struct slice bytes);
 

@@ -78,8 +78,9 @@ bool object_ref_decode(struct slice bytes, struct object_ref *out);
  * reference to the content. */
 enum err object_write(struct bucket_call *c, enum object_kind kind, struct object_stamp stamp,
                       struct slice content, struct object_ref *out);
-/* Computes the reference that object_write() has returned for the object `id`. It downloads the object, and
- * validates it by the checksum at its end. */
+/* Sets *out to the reference (position, length and checksum of the content) for an object of which only the
+ * `id` is known. The result equals what object_write() has returned for that object. The function downloads
+ * the object, and validates it by the checksum at its end. */
 enum err object_find_ref(struct bucket_call *c, const struct object_id *id, struct object_ref *out);
 /* Downloads the bytes that `ref` refers to, and checks their checksum. They replace the content of `to`. */
 enum err object_read(struct bucket_call *c, const struct object_ref *ref, struct bytes *to);

@@ -26,18 +26,21 @@
 #include "bucket/format/snapshot.h"
 
 /* One partition in a restore point. Its records from the offset `start` to `runs_from` are in tiered storage,
- * and `catalog` lists them. Its records from `runs_from` to `end` are in the backup's own runs (pack.h),
- * which carry the id `series`. Those runs follow each other without a gap, and the first run may begin before
- * `runs_from`. Whenever the backup has to upload the partition from its start again (a new "base"), the
- * partition gets a new series id. */
+ * and the object `catalog` lists them. Its records from `runs_from` to `end` were uploaded by the backup
+ * itself, as runs (ranges of batches, see pack.h) that carry the id `series`. Those runs follow each other
+ * without a gap, and the first run may begin before `runs_from`. Whenever the backup has to upload the
+ * partition from its start again, the partition gets a new series id. */
 struct point_partition {
     struct uuid topic;
     int32_t index;
     int64_t start, runs_from, end;
-    struct object_ref catalog; /* "no object" if the partition isn't tiered; runs_from then equals `start` */
-    uint64_t series;           /* a random id, which all runs of this partition carry */
-    int64_t base_ms;           /* when the first upload of this series began */
-    int64_t bytes;             /* about the bytes of the partition's runs */
+    /* The object that lists the partition's tiered records. Its id.kind is 0 if the partition isn't tiered,
+     * and `runs_from` then equals `start`. */
+    struct object_ref catalog;
+    /* A random id, which marks the uploaded ranges of batches (runs) as this partition's. */
+    uint64_t series;
+    int64_t base_ms; /* when the backup last began to upload this partition from its start */
+    int64_t bytes;   /* about how many bytes of the partition's batches the backup has uploaded */
     int32_t n_runs;
     /* batch_digest() of the last batch in the backup. The writer of the next point compares it with the log,
      * to see whether the log continues these records. */
@@ -48,8 +51,8 @@ struct point_partition {
 };
 
 struct restore_point {
-    struct object_id id;       /* its stamp has the time at which the partitions' offsets were chosen */
-    struct object_id previous; /* the point that this point continues, which may have expired */
+    struct object_id id;       /* id.stamp has the time at which the partitions' offsets were chosen */
+    struct object_id previous; /* the earlier restore point that this point continues; it may have expired */
     struct slice cluster_id;
     /* The brokers' defaults for topic settings (config/topic_config.h). */
     struct slice topic_defaults;
@@ -57,19 +60,21 @@ struct restore_point {
     int32_t generation;
     struct snapshot_parts snapshot;            /* the objects with the cluster's metadata */
     VECTOR(struct point_partition) partitions; /* sorted by topic id and index */
-    /* The objects that list the partitions' runs, in no particular order. A page may still list runs that no
-     * partition needs. The packs with those runs are kept too. */
+    /* The objects (pages) that list the runs, which are the uploaded ranges of batches. The pages are in no
+     * particular order. A page may still list runs that no partition needs, and the objects with those
+     * batches then stay in the bucket too. */
     VECTOR(struct run_page) pages;
-    /* The number of the first point in this point's lineage (see above), or 0 for the folder's first
-     * lineage. */
+    /* The number of the first restore point in this point's lineage, or 0 for the folder's first lineage. A
+     * new lineage begins when a cluster starts again empty, with its old cluster id. */
     uint32_t lineage;
     /* Why the point is partial: a clause for the operator, in printable ASCII. Empty if the point is
      * complete. */
     struct slice partial_why;
-    /* Only in a partial point: the newest complete point of the same lineage, or "no object" if there is
-     * none. */
+    /* Only in a partial point: the newest complete restore point from the same history of the cluster
+     * (lineage). Its `kind` is 0 if there is none. */
     struct object_id last_complete;
-    struct receipt receipt; /* all zeros until point_read_receipt() has found the receipt */
+    /* The small object that confirms and summarizes the point; zeroed until point_read_receipt() finds it. */
+    struct receipt receipt;
 };
 static inline bool point_is_partial(const struct restore_point *point)
 {
@@ -84,10 +89,12 @@ static inline uint32_t point_number(const struct object_id *id)
     return (uint32_t)(id->random >> 32);
 }
 
-/* Uploads the restore point, and then its receipt. It fails if `deadline`, an io_clock() time, passes before
- * the receipt is written. After E_IO, try again with a new id.
- * If the id has the kind OBJECT_DRAFT, the object is a draft: it can't be restored, and any of its parts may
- * be missing. A draft expires when a point or another draft follows it. */
+/* Uploads the restore point, and then its receipt, the small object without which the point doesn't count.
+ * The call fails if `deadline`, an io_clock() time, passes before the receipt is written. After E_IO, try
+ * again with a new point->id.
+ * If point->id has the kind OBJECT_DRAFT, the object is a draft, which only records unfinished uploads. A
+ * draft can't be restored, and any of its parts may be missing. A draft expires when a point or another draft
+ * follows it. */
 enum err point_write(struct bucket_call *c, const struct restore_point *point, int64_t deadline);
 static inline struct object_id point_receipt(const struct object_id *point)
 {
@@ -100,46 +107,54 @@ struct point_partition *point_find_partition(const struct restore_point *point, 
 
 struct point_ids {
     VECTOR(struct object_id);
-    /* The points that have no receipt, and so don't count. Only the sweeper looks at them. */
+    /* The restore points that don't count, because they lack the object that confirms their upload (the
+     * receipt). Only the bucket's garbage collection looks at these points. */
     VECTOR(struct object_id) unconfirmed;
-    /* The newest receipt of any point or draft, even if the listing didn't show that point or draft. */
+    /* The newest receipt (the object that confirms an upload) of any restore point or draft, even if the
+     * listing didn't show that point or draft itself. */
     struct object_id last_receipt;
 };
 /* Lists the restore points in the cluster's folder, the oldest first. */
 enum err points_list(struct bucket_call *c, struct arena *a, struct point_ids *out);
 enum err drafts_list(struct bucket_call *c, struct arena *a, struct point_ids *out);
-int point_ids_compare(const void *a, const void *b); /* for qsort(); the order of points_list() */
+/* A qsort() comparison of two ids of restore points, which puts the older point first. */
+int point_ids_compare(const void *a, const void *b);
 
 /* ---- a point's runs (point_runs.c). A point may have 100 million runs, so a reader takes a few partitions
  * at a time ---- */
 
-/* Reads the lists of runs of some partitions of a restore point. `chosen` has `n` indexes into
- * point->partitions, or is NULL for all partitions. (*out)[i] gets the runs of the partition chosen[i], in
- * the order of their offsets.
- * Call point_read_receipt() first. Without the receipt, all pages of the point are read. If a partition's
- * runs have a gap, the result is an error for which object_is_lost() is true, and *out has all runs that
- * could be read. */
+/* Finds out where the records of some partitions of a restore point are stored: it downloads the descriptions
+ * of their runs (uploaded ranges of batches). `chosen` has `n` indexes into point->partitions, or is NULL for
+ * all partitions. (*out)[i] gets the runs of the partition chosen[i], in the order of their offsets.
+ * Call point_read_receipt() first, so that only the lists that concern those partitions are downloaded. If a
+ * partition's runs have a gap, the result is an error for which object_is_lost() is true, and *out has all
+ * runs that could be read. */
 enum err point_read_runs(struct bucket_call *c, const struct restore_point *point, const int *chosen, int n,
                          struct arena *a, struct runs **out);
 enum { CHOSEN_RUNS_MAX = 1 << 25 };
 bool point_runs_are_complete(const struct point_partition *p, const struct runs *runs);
-/* Distributes the runs in `all`, which the caller has read itself, among the point's partitions. Returns an
- * array with one list for each of point->partitions. The lists may have gaps. The function reorders `all`,
- * and the result points into it. */
+/* Sorts runs (descriptions of uploaded batches) by the partition that they belong to. `all` has the runs,
+ * which the caller has already downloaded. Returns an array with one list of runs for each of
+ * point->partitions. A list may have gaps in its offsets. The function reorders `all`, and the result points
+ * into `all`. */
 struct runs *point_assign_runs(const struct restore_point *point, struct runs all, struct arena *a);
 
-/* Some chosen partitions of a restore point, for a reader that looks at each page of runs once, and keeps no
- * runs in memory. `chosen` and `n` are as for point_read_runs(). */
+/* A selection of partitions from a restore point. It tells which pages (objects that list uploaded ranges of
+ * batches, or "runs") to download for those partitions, and which selected partition a run belongs to. So a
+ * reader can go through the pages once, without keeping the runs in memory. `chosen` has `n` indexes into
+ * point->partitions, or is NULL to select all partitions. */
 struct point_choice {
     const struct restore_point *point;
     const int *chosen;
     int n;
-    VECTOR(const struct run_page *) pages; /* the pages that can list runs of the chosen partitions */
+    /* Those of point->pages that can list uploaded batches of the selected partitions. */
+    VECTOR(const struct run_page *) pages;
     struct map by_series;
 };
 void point_choice_init(struct point_choice *x, struct bucket_call *c, const struct restore_point *point,
                        const int *chosen, int n);
 void point_choice_drop(struct point_choice *x);
 const struct point_partition *point_choice_at(const struct point_choice *x, int i);
-/* Returns the chosen partition that needs this run, or NULL. Any thread may call it. */
+/* Returns the selected partition that needs this run (an uploaded range of batches), or NULL if none of the
+ * selected partitions does. Any thread may call it. */
 const struct point_partition *point_choice_find(const struct point_choice *x, const struct run *run);

@@ -14,7 +14,8 @@
 #include "bucket/format/catalog.h"
 
 struct point_summary {
-    bool is_known; /* false if the receipt is empty or lost; all other fields are then 0 */
+    /* False if the object with this summary is empty, missing or damaged; all other fields are then 0. */
+    bool is_known;
     bool is_partial;
     uint32_t lineage;
     int32_t n_topics; /* without the internal topics */
@@ -30,8 +31,8 @@ struct topic_name {
 };
 struct topic_names {
     VECTOR(struct topic_name); /* sorted by name_hash, then id_hash */
-    /* The list has all topics of the restore points with this number or a higher one. 0 if no point has added
-     * its topics yet. */
+    /* The list of names is complete for all restore points whose number is at least this value. 0 if no point
+     * has added its topics yet. */
     uint32_t known_from;
 };
 enum { DELETED_NAMES_MAX = 1024 };
@@ -55,7 +56,7 @@ struct receipt {
     struct point_summary summary;
     struct topic_names names;
     /* The fields from here on are for the writer of the next restore point. */
-    bool is_broken; /* the bucket has lost objects of the last complete restore point */
+    bool is_broken; /* objects of the last complete restore point are missing or damaged in the bucket */
     /* The bytes that the backup may spend on uploading records again in order to save space
      * (broker/services/backup/series.h). */
     int64_t renewal_credit;
@@ -64,23 +65,28 @@ struct receipt {
 
 struct restore_point;
 struct point_ids;
-enum err receipt_write(struct bucket_call *c, const struct restore_point *point); /* point_write() calls it */
-/* Reads the restore point's receipt into point->receipt, and sets the scopes of the point's pages. An empty
- * or lost receipt is no error, and changes nothing. */
+/* Uploads the receipt, the small object that confirms and summarizes the restore point. point_write() calls
+ * this function. */
+enum err receipt_write(struct bucket_call *c, const struct restore_point *point);
+/* Downloads the restore point's receipt (the small object that confirms and summarizes the point) into
+ * point->receipt. From the receipt, it also sets the `scope` of each of point->pages, which says which topics
+ * that page can list. An empty, missing or damaged receipt is no error, and changes nothing. */
 enum err point_read_receipt(struct bucket_call *c, struct arena *a, struct restore_point *point);
 enum err point_read_summary(struct bucket_call *c, const struct object_id *point, struct point_summary *out);
 
-/* Which restore points last had a topic with a given name. `newest` and `namesake` are indexes into the list
- * of points. One name can have belonged to several topics, one after the other. */
+/* The result of points_find_topic(): the last restore points that had a topic with a given name. One name can
+ * have belonged to several topics, one after the other. `newest` and `namesake` are indexes into the list of
+ * points that was searched. */
 struct topic_search {
     int newest;   /* the last point that has the newest topic of that name; -1 if none was found */
     int namesake; /* the last point that has the previous topic of that name; -1 if none was found */
-    /* How many of the oldest points weren't searched, because no receipt covers them. Only their metadata
-     * snapshots can tell. */
+    /* How many of the oldest restore points weren't searched, because no stored list of topic names covers
+     * them. To search those points, the caller has to read their metadata snapshots. */
     int n_unknown;
 };
-/* Finds the last restore points that have a topic called `name`, from the points' receipts. That takes one
- * request, and one more for every DELETED_NAMES_MAX topics that were deleted. If a topic's last point has
- * itself been deleted, the result is the point before it, which may lack the topic. */
+/* Finds the last restore points that have a topic called `name`. It reads the lists of topic names that are
+ * stored beside the points (in their receipts). That takes one request, and one more for every
+ * DELETED_NAMES_MAX topics that were deleted. If the last point that had the topic no longer exists, the
+ * result is the point before that one, which may lack the topic. */
 enum err points_find_topic(struct bucket_call *c, const struct point_ids *points, struct slice name,
                            struct topic_search *out);

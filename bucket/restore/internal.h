@@ -44,32 +44,44 @@ struct restored_partition {
     /* The index in point.partitions. -1 if the partition was created while the point was being taken, and so
      * is empty. */
     int index_in_point;
-    /* The runs to send to the leader. If the topic won't be tiered in this cluster, they begin with the
-     * point's tiered runs. This field and the next two are set only while runs.c has loaded the runs. */
+    /* The runs (uploaded ranges of batches) to send to the partition's leader. If the topic won't be tiered
+     * in the target cluster, the list begins with the runs from tiered storage. `runs`, `tiered_runs` and
+     * `lost_list` are set only while runs.c has loaded this partition's lists. */
     struct runs runs;
-    struct runs tiered_runs; /* with skips_damaged: the intact runs of the partition's catalog */
-    const char *lost_list;   /* a text that names a lost page or catalog, which may explain missing offsets */
-    /* The offsets that the plan has given up as lost, in `runs` and in `tiered_runs`. */
+    /* Only with the option skips_damaged: the intact ranges of batches in tiered storage. */
+    struct runs tiered_runs;
+    /* A message that names a missing or damaged object with a list of this partition's batches (a page or a
+     * catalog). That may explain missing offsets. NULL if there is no such object. */
+    const char *lost_list;
+    /* The offsets that the restore skips because their batches are missing or damaged: in the backup's own
+     * uploads (`holes`), and in tiered storage (`tiered_holes`). */
     struct ranges holes, tiered_holes;
-    /* The offsets that the plan reports as lost, because neither `runs` nor `tiered_runs` supplies them. */
+    /* The offsets that the plan reports to the operator as lost, because neither the backup's own uploads nor
+     * tiered storage can supply them. */
     struct ranges lost;
-    struct slice last_batch; /* a batch of one record to append after the point's end; usually empty */
-    int64_t oldest_ms;       /* the largest timestamp in the partition's first run; -1 if it is unknown */
-    /* The end offset and the size of its tiered records; 0 if it has none. */
+    /* A batch of one record to append after the restored records of _schemas; usually empty. */
+    struct slice last_batch;
+    /* The largest timestamp in the partition's first uploaded range of batches; -1 if it is unknown. */
+    int64_t oldest_ms;
+    /* The end offset and the size of the partition's records in tiered storage; both are 0 if it has no such
+     * records. */
     int64_t tiered_end, tiered_bytes;
     /* The partition's state in the target cluster. */
     int32_t leader;
     int64_t next;
     bool is_complete;
-    /* For begun_logs.c. */
-    /* The header of the last batch that the log already has before goal_end(). found.len is 0 if there is
-     * none. */
+    /* begun_logs.c uses `found` and `is_foreign` to check a log that an earlier restore command has begun to
+     * fill. */
+    /* The header of the last batch that the partition's log in the target cluster already has before the
+     * offset goal_end(). found.len is 0 if there is no such batch. */
     struct batch_view found;
-    bool is_foreign; /* nothing shows that a restore, and not a client, has written `found` */
-    /* Used while records.c sends the partition's records to its leader. One such attempt is a "pass". */
+    /* A client may have written the batch `found`: nothing shows that a restore has written it. */
+    bool is_foreign;
+    /* records.c uses the fields from here on while it downloads the partition's records and sends them to the
+     * leader. One such attempt is a "pass". */
     bool is_due; /* a request for this partition has to be sent */
-    /* The leader's log lacks records that this pass has already gone past, so the partition waits for the
-     * next pass. */
+    /* The leader's log lacks records that the current download has already gone past. So the partition gets
+     * no more records until the next download (pass) begins. */
     bool is_behind;
     int64_t queued_end;
     struct bytes queue;
@@ -86,15 +98,17 @@ struct restored_topic {
     enum topic_state state;
     bool is_tiered;
     enum restore_wish wish;
-    bool is_planned;    /* this command restores the topic's records */
-    bool was_begun;     /* an earlier command has begun to restore the topic */
-    bool has_old_epoch; /* the topic's leader epoch shows that some restore has created it */
-    bool has_holes;     /* the plan skips some lost records of the topic */
+    bool is_planned; /* this command restores the topic's records */
+    bool was_begun;  /* an earlier command has begun to restore the topic */
+    /* The topic's leader epoch is at least RESTORE_LOST_EPOCHS, which shows that a restore created it. */
+    bool has_old_epoch;
+    /* The restore skips some records of the topic, because they are missing or damaged in the bucket. */
+    bool has_holes;
     /* A text that names a missing object of the topic; NULL if the plan found none. */
     const char *lost_object;
     int64_t local_bytes, tiered_bytes;
-    /* Why this command has given the topic up, or NULL if it hasn't. It is atomic because downloads read it
-     * on their threads. */
+    /* Why this restore command has stopped restoring the topic, or NULL if the topic hasn't failed. The
+     * pointer is atomic because the threads that download records read it. */
     const char *_Atomic failure;
     enum err err; /* the error code for `failure` */
 };
@@ -128,7 +142,7 @@ struct restore {
     struct codec_cache *codecs;
     struct arena arena;
     struct arena scratch; /* for requests and responses; each step may reset it */
-    struct arena lists;   /* holds the lists of runs that are currently loaded */
+    struct arena lists;   /* holds the lists of runs (uploaded ranges of batches) that are currently loaded */
     bool is_running;      /* the plan is made, and restore_run() has begun */
     bool has_rival;
     enum err err;
@@ -143,11 +157,14 @@ struct restore {
     struct arena point_arena;
     struct free_list free_list;
     struct image *image;
-    struct slice label;          /* the value that closed topics get for their setting restore.point */
-    struct object_filter listed; /* a listing of the source bucket, made when an audit first needs it */
-    /* The plan has checked only a sample of the objects, so an audit must follow. */
+    /* The text "CLUSTER/POINT" that a topic has in its setting restore.point while it is being filled. */
+    struct slice label;
+    /* A listing of the source bucket's objects, made at the first check for missing objects. */
+    struct object_filter listed;
+    /* The plan has checked only a sample of the restore point's objects, so a check that the bucket has all
+     * objects (an audit) must follow. */
     bool needs_audit;
-    int sampled_objects; /* how many objects that sample had */
+    int sampled_objects; /* how many objects of the restore point the plan has checked as a sample */
 
     /* The target cluster. */
     const char *cluster_id;
@@ -155,19 +172,22 @@ struct restore {
     VECTOR(int32_t) running_brokers;
     /* The replication factors that the cluster requires for __consumer_offsets and __share_group_state. */
     int64_t offsets_replicas, shares_replicas;
-    /* This restore's stage; the restore of a single topic has no stages. */
+    /* How far this restore has got. The restore of a single topic has no stages. */
     enum restore_stage stage;
-    /* The stage when the plan was made; the plan omits earlier stages. */
+    /* How far the restore had got when the plan was made. The plan omits the work of earlier stages. */
     enum restore_stage planned_stage;
-    /* The stage of the cluster's restore as a whole, which may be another restore than this one. */
+    /* How far the restore of the whole cluster has got, as the controller reports it. That may be another
+     * restore than this one, for example if this one restores a single topic. */
     enum restore_stage cluster_stage;
-    /* The restore of the whole cluster uses the same point as this restore. */
+    /* The restore of the whole cluster, as the controller reports it, uses the same restore point as this
+     * restore. */
     bool shares_point;
     struct slice begun_label, user;
     const char *bucket_url;
     struct slice topic_defaults;
     bool has_authorizer, allows_everyone, is_super_user, can_tier;
-    struct bucket *folder; /* the target cluster's folder in the bucket; NULL until a catalog is written */
+    /* The target cluster's folder in the bucket; NULL until the restore first writes tiered data there. */
+    struct bucket *folder;
     bool is_folder_full;
 
     /* What is to be restored. */
@@ -206,8 +226,8 @@ static inline int64_t goal_end(const struct restored_partition *p)
     return p->saved.end + (p->last_batch.len > 0);
 }
 
-/* True if the restore has given the topic up. `t` may be NULL, which stands for a coordinator's topic. Such a
- * topic is only read, and never counts as failed. */
+/* True if the restore of the topic has failed, so that the restore goes on without the topic. `t` may be
+ * NULL, which stands for a coordinator's topic. Such a topic is only read, and never counts as failed. */
 static inline bool has_failed(const struct restored_topic *t)
 {
     return t && t->failure;
@@ -228,8 +248,9 @@ static inline bool is_being_filled(const struct restored_topic *t)
 bool restore_fail(struct restore *r, enum err err, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 bool restore_check_bucket(struct restore *r, const struct bucket_call *c, enum err err);
-/* Gives up the topic `t` with this error and message. The topic stays closed to clients. If `t` is NULL, the
- * whole restore fails. It always returns false. */
+/* Marks the restore of the topic `t` as failed, with this error and message. The topic stays closed to
+ * clients, and the other topics go on. If `t` is NULL, the whole restore fails. The function always returns
+ * false. */
 bool restore_fail_topic(struct restore *r, struct restored_topic *t, enum err err, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 /* Handles the result `err` of a read from the bucket, and returns true if there was no error. A missing or
@@ -253,8 +274,9 @@ struct refusal restore_refusal_of(enum err err);
 /* Sleeps before a failed request is sent again, and returns true. If the error is permanent, or has lasted
  * longer than patience_ms, it fails the restore instead, and returns false. */
 bool restore_await_retry(struct restore *r, const char *subject, struct refusal why);
-/* Like restore_await_retry(), but a lasting error fails only the topic `t`. It also refreshes the topics'
- * states and leaders. Returns false only if the whole restore has failed. */
+/* Sleeps before a failed request about the topic `t` is sent again, and refreshes the topics' states and
+ * leaders. If the error is permanent, or has lasted longer than patience_ms, only the topic `t` fails.
+ * Returns false only if the whole restore has failed. */
 bool restore_await_topic(struct restore *r, struct restored_topic *t, const char *subject,
                          struct refusal why);
 void restore_init_call(struct restore *r, struct client_call *call, struct client_route route, int16_t api,
@@ -262,8 +284,9 @@ void restore_init_call(struct restore *r, struct client_call *call, struct clien
 /* Sends the request `in` to any broker, and retries until the response has no error, or has the error
  * `accepted`. Returns the response, or NULL if the restore has failed. */
 const void *restore_ask(struct restore *r, int16_t api, const void *in, enum err accepted);
-/* Like restore_ask(), for weir's RestoreMetadata request. It adds the restore point's label to the request,
- * and updates the stages in `r` from the response. */
+/* Sends weir's RestoreMetadata request `in` to the controller, with retries, and returns the response.
+ * Returns NULL if the restore has failed. The function adds the name of the restore point (r->label) to the
+ * request, and updates r->stage and r->cluster_stage from the response. */
 const struct RestoreMetadataResponse *restore_ask_controller(struct restore *r,
                                                              struct RestoreMetadataRequest in);
 
@@ -271,33 +294,38 @@ const struct RestoreMetadataResponse *restore_ask_controller(struct restore *r,
 
 struct download {
     struct run_reader reader;
-    /* Gets each downloaded batch that lies within the partition's offsets in the restore point. The batch
-     * already has its new producer id. */
+    /* A callback that gets each downloaded batch that lies within the partition's offsets in the restore
+     * point. The batch's producer id is already changed to the id that it will have in the target cluster. */
     void (*take)(struct download *d, struct restored_partition *p, struct batch_view *batch);
     bool (*flush)(struct download *d); /* is called after every few megabytes; may be NULL */
-    /* If it is set, it is called in place of take() for each run that is missing or damaged. */
+    /* If this callback is set, it is called in place of take() for each run (uploaded range of batches) that
+     * is missing or damaged in the bucket. */
     void (*lose)(struct download *d, const struct wanted_run *wanted, const struct run_result *result);
     struct restore *restore;
     int64_t gathered_bytes, gathered_runs; /* downloaded since the last call of flush() */
 };
 void download_add(struct download *d, struct restored_partition *p, const struct runs *runs, int64_t from);
-bool download_run(struct download *d); /* Downloads all runs that were added, and frees the memory of `d`. */
+/* Downloads all batches that download_add() has queued, and frees the memory of `d`. Returns false if the
+ * restore has failed. */
+bool download_run(struct download *d);
 typedef void (*record_fn)(struct download *d, const struct batch_view *batch, const struct record *record);
 void download_each_record(struct download *d, const struct batch_view *batch, record_fn each);
 
 /* ---- the steps ---- */
 
-/* choice.c. Reads the restore point `given`, or an earlier point if `given` has lost objects and the options
- * allow that. Fills r->topics from the point. */
+/* choice.c. Reads the restore point `given`, and fills r->topics from that point. If objects of `given` are
+ * missing or damaged, and the option avoids_losses is set, it may take an earlier point instead. */
 bool restore_choose_point(struct restore *r, const struct object_id *given);
 /* survey.c */
 struct point_losses {
-    const char *why;   /* a text that names a lost object; NULL if none is lost */
-    int64_t oldest_ms; /* when the oldest lost pack was written; INT64_MAX if that is unknown */
-    bool has_groups;   /* some of the groups' committed offsets are lost */
+    const char *why; /* a message that names a missing or damaged object; NULL if there is none */
+    /* When the oldest missing or damaged object with records was written; INT64_MAX if that is unknown. */
+    int64_t oldest_ms;
+    bool has_groups; /* some of the groups' committed offsets are missing or damaged in the bucket */
 };
-/* Reads the point's lists of runs, and sets the size and the age of each partition. In the restore of a
- * single topic, it also looks for lost objects, and reports them in *out. */
+/* Reads the restore point's lists of uploaded batches, and from them sets the size and the age of each
+ * partition. In the restore of a single topic, it also looks for missing or damaged objects, and reports them
+ * in *out. */
 bool restore_survey_point(struct restore *r, struct point_losses *out);
 /* Checks that the bucket has all objects of the point. Reports losses in *out, and in each topic's
  * `lost_object`. */
@@ -308,13 +336,14 @@ bool restore_check_space(struct restore *r);
 typedef bool (*slice_fn)(struct restore *r, void *arg);
 int64_t restore_estimate_runs(const struct restore *r, const struct restored_partition *p);
 /* Goes through the partitions in `all`, a few at a time (a "slice"), to bound the memory. For each slice, it
- * puts the partitions into r->partitions, loads all of their runs whose lists can be read, and calls
- * `each`. */
+ * puts the partitions into r->partitions, loads the descriptions of their runs (uploaded ranges of batches)
+ * as far as those can be read, and calls `each`. */
 bool restore_read_slices(struct restore *r, struct partition_list all, slice_fn each, void *arg);
-/* Like restore_read_slices(), but leaves out the runs that the plan has given up entirely. If a partition
- * lacks any other offsets, its topic fails. */
+/* Like restore_read_slices(), it loads the lists of uploaded batches for a few partitions at a time, and
+ * calls `each`. But it leaves out the ranges of batches that the plan skips entirely as missing or damaged.
+ * If a partition lacks any offsets that the plan doesn't skip, the partition's topic fails. */
 bool restore_load_slices(struct restore *r, struct partition_list all, slice_fn each, void *arg);
-/* Adds to `holes` the offsets within `all` that none of the `runs` covers. */
+/* Adds to `holes` the offsets within `all` that none of the `runs` (uploaded ranges of batches) covers. */
 void restore_find_holes(struct restore *r, const struct runs *runs, struct offset_range all,
                         struct ranges *holes);
 /* topics.c */
@@ -338,18 +367,21 @@ bool restore_create_topics(struct restore *r);
  * sets *point. Returns NULL if the text isn't such a label. */
 const char *restore_parse_label(struct restore *r, struct slice label, struct object_id *point);
 bool restore_plan_finished(struct restore *r);
-/* Fails the restore, and explains why, because a restore of the whole cluster has already reached `stage`
- * with another point, which `label` names. */
+/* Fails the restore, because a restore of the whole cluster from another restore point has already begun or
+ * finished. The error message names that point (`label`), and gives advice for the `stage` that the other
+ * restore has reached. */
 void restore_refuse_other_point(struct restore *r, struct slice label, int stage);
-/* Call it after reading `point` has failed. If an earlier command has begun the restore with that point, the
- * error message gets advice. If that restore has already finished, the error becomes a mere note. */
+/* Adjusts the restore's error after reading the restore point `point` has failed. If an earlier command has
+ * begun the restore with that point, the error message gets advice on how to go on. If that restore has
+ * already finished, the error is cleared, and becomes a note in the plan. */
 void restore_explain_unread_point(struct restore *r, const struct object_id *point);
-/* Adds a note to the plan if the point was written while its own cluster was still being restored, because
- * such a point lacks the topics that were closed. */
+/* Adds a note to the plan if the restore point was written while the cluster that wrote it was itself still
+ * being restored. Such a point lacks the topics that weren't filled yet. */
 void restore_note_interrupted_restore(struct restore *r);
 /* failures.c */
 bool restore_plan_failures(struct restore *r);
-/* Combines the failures of the chosen topics into one error of the restore. */
+/* Returns true if neither the restore nor any topic that this command restores has failed. Otherwise it
+ * combines the topics' failures into one error, in r->err and r->why. */
 bool restore_check_failures(struct restore *r);
 /* fill.c */
 bool restore_fill_topics(struct restore *r);

@@ -37,9 +37,10 @@ struct restore_progress {
 enum restore_wish {
     RESTORE_URGENT,
     RESTORE_WANTED,
-    RESTORE_ELSEWHERE, /* this command leaves the topic to another command */
-    /* Like RESTORE_ELSEWHERE. In addition, lost objects of this topic are no reason to choose an older
-     * restore point. */
+    /* This restore command skips the topic, because another restore command is to fill it. */
+    RESTORE_ELSEWHERE,
+    /* This restore command skips the topic, as with RESTORE_ELSEWHERE. In addition, missing or damaged
+     * objects of this topic are no reason to choose an older restore point. */
     RESTORE_EXCLUDED
 };
 
@@ -48,15 +49,19 @@ struct restore_host {
     /* Sends the Kafka requests in `calls` to the cluster, in any order, and returns when each call has its
      * `err` and `out`. The route of a call is client_any() or client_node(). */
     void (*send)(void *arg, struct client_call *calls, int n);
-    /* Provides threads, as bucket_call.run_at_once does. May be NULL. */
+    /* Runs work(state, i) for each i below `n` in parallel, so that downloads overlap. See
+     * bucket_call.run_at_once. May be NULL. */
     void (*run_at_once)(struct heap *heap, void (*work)(void *state, int i), void *state, int n);
     /* Opens the bucket folder of the cluster that is being restored into, as bucket_open() does. `url` is
      * that cluster's bucket.url. */
     struct bucket *(*open_folder)(void *arg, const char *url, const char *cluster_id,
                                   char why[BUCKET_WHY_MAX]);
-    void (*show_progress)(void *arg, const struct restore_progress *p); /* may be NULL */
-    void (*show_opened)(void *arg, struct slice topic);                 /* may be NULL */
-    enum restore_wish (*wish_for)(void *arg, struct slice topic);       /* if NULL, all topics are wanted */
+    /* Is told the restore's progress; may be NULL. */
+    void (*show_progress)(void *arg, const struct restore_progress *p);
+    /* Is told when a restored topic becomes available to clients; may be NULL. */
+    void (*show_opened)(void *arg, struct slice topic);
+    /* Tells whether and how urgently to restore a topic; if NULL, all topics are restored. */
+    enum restore_wish (*wish_for)(void *arg, struct slice topic);
     void *arg;
 };
 
@@ -68,16 +73,18 @@ struct restore_options {
     /* A topic whose records are already older than its retention.ms gets retention.ms=-1, so that they aren't
      * deleted at once. */
     bool keeps_expired;
-    /* Leave out the records that the bucket has lost. Transactions that are open at such a loss are
-     * aborted. */
+    /* Leave out the records that are missing or damaged in the bucket, instead of failing their topic.
+     * Transactions that are open where such records are left out get aborted. */
     bool skips_damaged;
     bool skips_groups; /* don't restore the groups' committed offsets */
-    /* The next two options apply only if the restore hasn't begun yet. */
+    /* `refuses_partial` and `avoids_losses` apply only if no earlier command has begun the restore.
+     * `refuses_partial` rejects a restore point that lacks the newest records of some partitions. */
     bool refuses_partial;
-    /* If the given point has lost objects, the plan takes a recent point that has all its objects instead. */
+    /* If objects of the given restore point are missing or damaged, restore from a recent point that has all
+     * its objects instead. */
     bool avoids_losses;
-    /* How many descriptions of runs (format/pack.h) the restore holds in memory at a time, unless a single
-     * partition has more. 0 means about half a million. */
+    /* How many descriptions of runs (uploaded ranges of batches, see format/pack.h) the restore holds in
+     * memory at a time, unless a single partition has more. 0 means about half a million. */
     int slice_runs;
     int64_t patience_ms; /* the restore gives up after so long without progress in the cluster */
 };
@@ -89,8 +96,8 @@ const char *restore_why(const struct restore *r);
 /* After an error: true if the cause is that a restore of another point has begun in this cluster first. */
 bool restore_has_rival(const struct restore *r);
 
-/* Tells whether an earlier command has begun or finished this restore, and with which restore point. Only
- * that point can continue the restore. Calling restore_find_begun() is optional. */
+/* The result of restore_find_begun(): whether an earlier command has begun or finished this restore, and with
+ * which restore point. Only that point can continue the restore. Calling restore_find_begun() is optional. */
 struct restore_begun {
     const char *target_id;  /* the id of the cluster that is being restored into */
     const char *bucket_url; /* the bucket.url of that cluster; empty if it has none */
@@ -107,7 +114,8 @@ struct restore_plan {
     int topics, partitions, settings, quotas, users, acls;
     int groups; /* -1 if the groups aren't counted yet, because only restore_run() reads them */
     int64_t local_bytes, tiered_bytes;
-    /* How many ranges of lost offsets are skipped; each has an entry in `notes`. */
+    /* How many ranges of offsets are skipped because their records are missing or damaged in the bucket. Each
+     * range has an entry in `notes`. */
     int losses;
     /* How many topics are going to fail; each has an entry in `notes`. After restore_run(): how many have
      * failed. */

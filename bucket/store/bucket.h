@@ -36,8 +36,8 @@ struct bucket_call {
      * the server. */
     bool never_repeats;
     bool only_reads; /* a put, a copy or a removal with this context is a bug */
-    /* Provides the threads for jobs.h. It runs work(state, 0) on the calling thread, and meanwhile
-     * work(state, 1) to work(state, n - 1) on any threads. NULL if there are no threads. */
+    /* Runs bucket jobs (jobs.h) in parallel: work(state, 0) on the calling thread, and meanwhile work(state,
+     * 1) to work(state, n - 1) on any threads. NULL if the caller has no threads to offer. */
     void (*run_at_once)(struct heap *heap, void (*work)(void *state, int i), void *state, int n);
 };
 /* Formats the explanation of an error into c->why, and returns `err`. */
@@ -51,16 +51,17 @@ enum err bucket_wait(struct bucket_call *c, int64_t ms);
  * no request. On an error it returns NULL, and `why` says what is wrong. */
 struct bucket *bucket_open(struct io *io, const struct config *settings, const char *folder,
                            char why[BUCKET_WHY_MAX]);
-/* Makes requests wait out an outage of the server. It is for a command-line tool, which unlike a broker has
- * no later attempt. Each request is retried for `ms` while the server is overloaded or absent. A server that
- * has never responded as S3 does gets no such patience, so a wrong endpoint fails at once. Now and then,
- * announce() gets a sentence for the operator, on any thread. */
+/* Makes requests wait out an outage of the S3 server. It is for a command-line tool, which unlike a broker
+ * doesn't try again later. Each request is retried for `ms` while the server is overloaded or unreachable.
+ * Requests to a server that has never given a valid S3 response aren't retried like that, so a wrong endpoint
+ * fails at once. During the wait, announce() now and then gets a sentence for the operator, on any thread. */
 struct bucket_patience {
     int64_t ms;
     void (*announce)(void *arg, const char *text);
     void *arg;
 };
-/* Call it before the first request. */
+/* Sets for how long requests to this bucket are retried during an outage of the server. Call it before the
+ * first request. */
 void bucket_set_patience(struct bucket *b, struct bucket_patience patience);
 /* Cancels all use of the bucket. Any thread may call it. Running calls soon end with E_CANCELED, and later
  * calls do so at once. But a call that hangs in a file system isn't interrupted. */
@@ -98,8 +99,8 @@ struct bucket_counts {
     /* The wall-clock time since which the bucket has been failing. 0 if the last write and the last read have
      * both succeeded. */
     int64_t failing_since_ms;
-    /* The time of the last failed call. If that is long ago while the bucket counts as failing, nothing has
-     * been tried since. */
+    /* The time of the last failed call. If that time is long ago and `failing_since_ms` is still set, no call
+     * has been tried since. */
     int64_t last_failure_ms;
     char why[BUCKET_WHY_MAX];
 };

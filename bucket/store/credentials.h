@@ -36,6 +36,6 @@ void credentials_drop(struct credentials *k);
  * due. `http` has the HTTP options that requests to the bucket use. */
 enum err credentials_get(struct bucket_call *c, struct credentials *k, const struct http_call *http,
                          struct arena *a, struct access_key *out);
-/* Call this when the server has refused the access key. Returns true if the key can be renewed, which the
- * next credentials_get() then does. */
+/* Marks the access key as expired, because the S3 server has refused it. Returns true if the key can be
+ * renewed, which the next credentials_get() then does. */
 bool credentials_expire(struct io *io, struct credentials *k);

@@ -41,7 +41,8 @@ struct bucket {
     atomic_bool canceled;
     _Atomic uint64_t puts, gets, lists, removals, failures, bytes_written, bytes_read;
     struct bucket_failure {
-        /* The first and the latest failure in a row; 0 if the last call has succeeded. */
+        /* The times of the first and of the latest call in the current series of failures; 0 if the last call
+         * has succeeded. */
         int64_t since_ms, last_ms;
         char why[BUCKET_WHY_MAX];
     } failing[BUCKET_DIRECTIONS]; /* guarded by io_lock() */

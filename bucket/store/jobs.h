@@ -11,8 +11,8 @@
 
 enum {
     BUCKET_JOBS_AT_ONCE = 16,
-    /* The parallelism for jobs that need little memory, or whose memory bytes_of() counts. With requests of
-     * 400 kB that each take 40 ms, so many jobs read 640 MB/s. */
+    /* How many jobs may run at once if they need little memory, or if bucket_jobs.bytes_of() limits their
+     * memory. With requests of 400 kB that each take 40 ms, that many jobs read 640 MB/s. */
     BUCKET_JOBS_AT_ONCE_MAX = 64,
     BUCKET_RESULTS_BYTES = 256 << 20,
 };
@@ -33,7 +33,8 @@ struct bucket_jobs {
      * under io_lock(). It is used only together with take(), and may be NULL. */
     size_t (*bytes_of)(const void *state, int i);
 };
-/* Runs job(…, i) for each i from 0 to n - 1. */
+/* Calls jobs->job() once for each job number from 0 to jobs->n - 1, in parallel if `c` has threads. Returns
+ * the first error. */
 enum err bucket_run_jobs(struct bucket_call *c, const struct bucket_jobs *jobs);
 
 static inline enum err bucket_for_each(struct bucket_call *c, int n, bucket_job_fn job, void *state)

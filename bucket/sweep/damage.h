@@ -11,30 +11,36 @@
 struct lost_tier {
     struct uuid topic;
     int32_t index;
-    int64_t end; /* the offset after the partition's last lost tiered record */
+    /* The offset after the partition's last tiered record that is missing or damaged in the bucket. */
+    int64_t end;
 };
 
 struct backup_damage {
-    /* The number of a complete restore point that is lost, or has lost objects. 0 if there is none. */
+    /* The number of a complete restore point that is itself missing or damaged, or that needs such objects. 0
+     * if there is no such point. */
     uint32_t point;
-    VECTOR(uint64_t) series; /* the point_partition.series of each partition that has lost runs; sorted */
-    /* The lost pages, and the first object of each lost metadata snapshot. */
+    /* The ids (point_partition.series) of the partitions whose backed-up batches are partly missing or
+     * damaged; sorted. */
+    VECTOR(uint64_t) series;
+    /* The missing or damaged pages (objects that list uploaded batches), and the first object of each
+     * metadata snapshot that is missing or damaged. */
     VECTOR(struct object_id) objects;
-    /* The partitions that have lost tiered records, by the current metadata. */
+    /* The partitions whose tiered records, as the current metadata names them, are partly missing or damaged
+     * in the bucket. */
     VECTOR(struct lost_tier) tiers;
-    struct slice why; /* a text that names one lost object; empty if there is no damage */
+    struct slice why; /* a message that names one missing or damaged object; empty if there is no damage */
 };
 
-/* Adds to the report `d` what `audit` has found lost of a restore point or a draft: runs, pages and the
- * metadata snapshot. */
+/* Adds to the report `d` the missing or damaged parts that `audit` has found in a restore point or a draft:
+ * the partitions' batches, the objects that list those batches (pages), and the metadata snapshot. */
 void damage_add_point(struct backup_damage *d, struct arena *a, const struct restore_point *point,
                       const struct audit *audit);
 bool damage_has_series(const struct backup_damage *d, uint64_t series);
 bool damage_has_object(const struct backup_damage *d, const struct object_id *id);
 
-/* Reads the report of lost objects from the bucket. `cluster` is the hash of the cluster's id
- * (object_stamp.cluster). The report must have the same hash, because the report has the same name in every
- * cluster's folder. If the report itself is missing or damaged, *out is empty. */
+/* Downloads the report that lists the backup's missing or damaged objects. If the report itself is missing or
+ * damaged, *out is empty. `cluster` is the hash of the cluster's id (object_stamp.cluster). The report must
+ * have the same hash, because the report has the same name in every cluster's folder. */
 enum err damage_read(struct bucket_call *c, uint32_t cluster, struct arena *a, struct backup_damage *out);
 enum err damage_write(struct bucket_call *c, uint32_t cluster, const struct backup_damage *d);
 enum err damage_remove(struct bucket_call *c);

@@ -15,13 +15,14 @@
 struct discard {
     VECTOR(struct object_id) packs;
     int64_t bytes;
-    int64_t shared_bytes; /* the topic's bytes in packs that have to stay */
+    /* Bytes of the topic that can't be freed, because they are in objects that have to stay. */
+    int64_t shared_bytes;
 };
 
-/* Finds the packs that hold only records of the topic `name`, for discard_run() to remove. `image` is the
- * cluster's current metadata, in which the topic must be deleted or have backup.enable=false. It looks at the
- * newest draft, and at a few restore points that are spread over time. Packs that only other points refer to
- * are left to the sweeper. */
+/* Finds the objects (packs) that hold only records of the topic `name`, for discard_run() to remove. `image`
+ * is the cluster's current metadata, in which the topic must be deleted or have backup.enable=false. The
+ * function looks at the newest draft (unfinished restore point), and at a few restore points that are spread
+ * over time. Objects that only other points refer to are left to the bucket's garbage collection. */
 enum err discard_plan(struct bucket_call *c, const struct image *image, struct slice name, struct arena *a,
                       struct discard *out);
 enum err discard_run(struct bucket_call *c, const struct discard *d);

@@ -22,10 +22,12 @@
 
 enum { HISTORY_SPANS_MAX = 16384 };
 
-/* The lowest and the highest metadata offset that were seen in the stamps of one metadata epoch. */
+/* The lowest and the highest offset of the metadata log that were seen, for one epoch of that log, in the
+ * names (stamps) of the bucket's objects. */
 struct epoch_span {
     int32_t epoch;
-    uint32_t mark; /* as object_stamp.epoch_mark; 0 if it is unknown */
+    /* Tells two epochs with the same number apart (object_stamp.epoch_mark); 0 if it is unknown. */
+    uint32_t mark;
     int64_t first, last;
 };
 struct history {
@@ -36,18 +38,22 @@ static inline struct epoch_span span_of_stamp(struct object_stamp s)
 {
     return (struct epoch_span){s.metadata_epoch, s.epoch_mark, s.metadata_offset, s.metadata_offset};
 }
-/* Adds the span to the history, or widens the span that has the same epoch and mark. Returns true if the
- * history had no such span. */
+/* Adds `span`, a range of metadata offsets within one epoch, to the history. If the history already has a
+ * span with the same epoch and `mark`, that span is widened instead. Returns true if the history had no such
+ * span. */
 bool history_add(struct history *h, struct arena *a, struct epoch_span span);
 bool history_covers(const struct history *h, struct epoch_span span);
-/* Returns a clause for the operator that says how the history breaks rule 1, 2 or 3 above. Returns NULL if
- * the history breaks none of them. */
+/* Checks whether the epochs and offsets in `h` show that the metadata log has gone back in time, or was
+ * recovered (rules 1, 2 and 3 at the head of this file). Returns a clause for the operator that describes the
+ * evidence, or NULL if there is none. */
 const char *history_find_break(const struct history *h, struct arena *a);
 /* Returns false if the history, with `span` added, would show that the metadata has gone back in time or was
  * recovered (history_find_break()). It doesn't change `h`. */
 bool history_admits(const struct history *h, struct arena *a, struct epoch_span span);
-/* True if the history has a higher metadata epoch or offset than `image`, which breaks rule 4. */
+/* True if the history has a higher metadata epoch or offset than the current metadata `image`. That shows
+ * that the metadata has gone back in time (rule 4). */
 bool history_is_ahead_of(const struct history *h, const struct image *image);
-/* Returns false if an object with this stamp can't have been written under the metadata log that led to
- * `image` (rules 1, 2 and 4). `image` must be newer than the object. */
+/* Returns false if the writer of an object can't have used the same metadata log that led to `image`. It
+ * judges by `stamp`, the metadata epoch and offset in the object's name (rules 1, 2 and 4). `image` must be
+ * newer than the object. */
 bool stamp_fits_image(struct object_stamp stamp, const struct image *image);

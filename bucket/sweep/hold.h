@@ -9,7 +9,9 @@
 /* Sets a hold, which stops all removal of objects from the cluster's folder. `reason` is a clause for the
  * operator, such as "the metadata has gone back in time". */
 enum err sweep_hold(struct bucket_call *c, const char *reason);
-/* Reads the reason of the folder's hold. `reason` is empty if there is no hold. */
+/* Downloads the reason why the removal of objects from the cluster's folder is stopped (a hold). `reason` is
+ * empty if there is no hold. */
 enum err sweep_read_hold(struct bucket_call *c, char reason[BUCKET_WHY_MAX]);
-/* Removes only the hold's object. To end a hold properly, use sweep_release() in sweep.h. */
+/* Removes the object that stops the bucket's garbage collection (the hold), and does nothing else. To end a
+ * hold properly, use sweep_release() in sweep.h. */
 enum err sweep_remove_hold(struct bucket_call *c);

@@ -10,15 +10,17 @@
 
 struct inspection {
     struct bucket_call *call;
-    /* A listing of the bucket, made after the points below were chosen. */
+    /* A listing of the bucket's objects. It must be made after the draft and the restore points to check were
+     * chosen. */
     const struct object_filter *listed;
-    /* The draft and the points to check; each may be "no object". */
+    /* What to check: the newest draft (unfinished restore point), the newest restore point, and the last
+     * complete point. An id whose `kind` is 0 is skipped. */
     struct object_id draft, newest, last_complete;
-    /* A restore point that has lost its receipt. It is checked too, because its writer continues that point
-     * all the same. */
+    /* A restore point whose receipt (the object that confirms its upload) is missing. That point is checked
+     * too, because the broker that wrote it still builds the next point on it. */
     struct object_id without_receipt;
     const struct image *image;
 };
-/* Audits the points, the draft and the tiered records in `x`, and adds the lost objects to `out`, which grows
- * in the arena. */
+/* Checks that the bucket has all objects of the restore points, the draft and the tiered partitions in `x`.
+ * Adds the missing or damaged objects to `out`, which grows in the arena. */
 enum err inspect_roots(const struct inspection *x, struct arena *a, struct backup_damage *out);

@@ -29,6 +29,6 @@ void marks_init(struct marks *m, struct bucket_call *c, struct candidates *candi
 void marks_drop(struct marks *m);
 
 enum err mark_tiers(struct marks *m, const struct image *image);
-/* Marks all objects that the restore point or draft `id` refers to as needed. Sets *previous to the point
- * that it continues. */
+/* Marks all objects that the restore point or draft `id` refers to as needed, so that the garbage collection
+ * keeps them. Sets *previous to the id of the earlier restore point that `id` continues. */
 enum err mark_point(struct marks *m, const struct object_id *id, struct object_id *previous);

@@ -15,10 +15,11 @@ struct sweep_settings {
     int64_t grace_ms, interval_ms, retention_ms;
 };
 
-/* Returns how many of the oldest restore points have expired. A point's age is the sum of the time steps from
- * each point to the next, up to the newest point. `idle_ms`, the time for which the backup has been turned
- * off, is added to that. A step counts as at most an eighth of the retention, or two intervals if that is
- * more. So neither an outage nor a clock that jumps expires many points. */
+/* Returns how many of the oldest restore points are older than backup.retention.ms, and so have expired. A
+ * point's age is the sum of the times between consecutive points, from that point up to the newest point.
+ * `idle_ms`, the time for which the backup has been turned off, is added to that sum. The time between two
+ * points counts as at most an eighth of the retention, or twice backup.interval.ms if that is more. So
+ * neither an outage nor a clock that jumps expires many points. */
 int count_expired_points(const struct point_ids *points, const struct sweep_settings *settings,
                          int64_t idle_ms);
 
@@ -32,18 +33,21 @@ struct candidates {
     VECTOR(uint64_t); /* an object_key(), plus the number of sweeps that have found the object unneeded */
     int n_sorted;     /* the entries from this index on were added in the current sweep */
 };
-/* Tells the candidates for removal that the object `key` is needed, which resets its count of sweeps. Each
- * sweep calls this for all needed objects first, then candidates_count() for all listed objects, and then
- * candidates_end_sweep(). The order matters: once an object has been counted, it may already be chosen for
- * removal. */
+/* Notes that the object `key` is still needed. If the object was a candidate for removal, its count of sweeps
+ * (garbage collections) that have found it unneeded goes back to 0. Each sweep first calls this function for
+ * all needed objects, then candidates_count() for all listed objects, and then candidates_end_sweep(). The
+ * order matters: once an object has been counted, it may already be chosen for removal. */
 void candidates_spare(struct candidates *c, uint64_t key);
-/* Counts this sweep for an object that the bucket has listed. Returns true if the object may now be removed,
- * and does so at most once in a sweep. An object that isn't a candidate for removal yet becomes one only if
- * `is_unneeded` is true. */
+/* Counts the current sweep (garbage collection) towards the removal of the object `key`, which the bucket has
+ * listed. Returns true if enough sweeps in a row have found the object unneeded, so that it may now be
+ * removed. It returns true at most once per object and sweep. An object that isn't a candidate for removal
+ * yet becomes one only if `is_unneeded` is true. */
 bool candidates_count(struct candidates *c, struct heap *heap, uint64_t key, bool is_unneeded);
-/* Ends a sweep, and keeps only the candidates that candidates_count() has counted in it. */
+/* Ends a sweep (garbage collection). Only the objects that candidates_count() has counted in this sweep
+ * remain candidates for removal. */
 void candidates_end_sweep(struct candidates *c);
-/* Call these two functions only between sweeps. candidates_have_doomed() is true if enough sweeps have found
- * the object unneeded, so that it may be removed. */
+/* candidates_are_valid() is true if the candidates for removal are sorted, distinct, and not in the middle of
+ * being counted. candidates_have_doomed() is true if enough sweeps (garbage collections) have found the
+ * object `key` unneeded, so that it may be removed. Call both only between sweeps. */
 bool candidates_are_valid(const struct candidates *c);
 bool candidates_have_doomed(const struct candidates *c, uint64_t key);

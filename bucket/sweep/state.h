@@ -7,17 +7,19 @@
 
 struct sweep_state {
     uint64_t version; /* random, and new with each write; 0 if the bucket has no state */
-    /* The time since the last sweep. This and `idle_ms` are sums of what the sweepers' monotonic clocks have
-     * measured. */
+    /* The time since the last sweep (garbage collection). `waited_ms` and `idle_ms` don't come from a wall
+     * clock: each is a sum of the times that the sweeping brokers have measured with their monotonic
+     * clocks. */
     int64_t waited_ms;
     int64_t idle_ms; /* the time since the backup was turned off */
     int64_t n_objects;
     struct object_id newest_point;
     struct history history;
-    /* The object stamps from before the operator last released a hold. They no longer count as evidence that
-     * the metadata has gone back in time. */
+    /* The metadata epochs and offsets that the objects' names had when the operator last allowed removals
+     * again (sweep_release()). These no longer count as evidence that the metadata has gone back in time. */
     struct history accepted;
-    struct candidates candidates; /* allocated from the arena's heap, so the caller must free the vector */
+    /* The objects that wait for removal; the vector is on the arena's heap, so the caller must free it. */
+    struct candidates candidates;
     /* The hash of the cluster's id (object_stamp.cluster). It is stored because the state has the same name
      * in every cluster's folder. */
     uint32_t cluster;

@@ -34,19 +34,21 @@
 #include "bucket/sweep/damage.h"
 #include "bucket/sweep/state.h"
 
-/* What a sweeper keeps in memory between its rounds, to measure for how long nobody else has changed the
- * state in the bucket. It begins zeroed. */
+/* What the broker that runs the bucket's garbage collection keeps in memory from one round to the next. It
+ * measures for how long no other broker has changed the sweep_state in the bucket. It begins zeroed. */
 struct sweep_watch {
-    uint64_t version;         /* the sweep_state.version that this sweeper has seen last */
-    int64_t since;            /* the io_clock() time at which it has first seen that version */
-    int64_t n_damaged_rounds; /* rounds with lost objects since the last audit that found none */
+    uint64_t version; /* the sweep_state.version that this sweeper has seen last */
+    int64_t since;    /* the io_clock() time at which this broker has first seen `version` */
+    /* How many rounds have found objects missing or damaged, since the last check that found none. */
+    int64_t n_damaged_rounds;
 };
 
 struct sweep_amount {
     int64_t objects, bytes;
 };
 
-/* A round goes through the first four phases in this order, and may end in any of them. */
+/* The phases of one round of the bucket's garbage collection. A round goes through the first four phases in
+ * this order, and may end in any of them. */
 enum sweep_phase {
     SWEEP_NEW,
     SWEEP_SURVEYED,
@@ -67,31 +69,40 @@ struct sweep {
     uint32_t (*find_reported_point)(const struct sweep *s);
 
     /* Results. */
-    char hold[BUCKET_WHY_MAX]; /* the reason of the hold that stops removal; empty if there is no hold */
-    bool is_due;               /* this round is a full sweep, which may remove objects */
-    bool is_audited;           /* this round has checked for lost objects, so `damage` is up to date */
-    /* The round's error only means that objects are lost, and the report in the bucket (damage.h) already
-     * says so. */
+    char hold[BUCKET_WHY_MAX]; /* why the removal of objects is stopped (hold.h); empty if it isn't stopped */
+    /* This round is a full garbage collection (a sweep), which may remove objects. */
+    bool is_due;
+    /* This round has checked for missing or damaged objects, so `damage` is up to date. */
+    bool is_audited;
+    /* The error that this round has returned only means that objects are missing or damaged, and the report
+     * in the bucket (damage.h) already lists them. */
     bool has_reported_damage;
     struct backup_damage damage;
     struct point_ids points;
-    int n_older; /* how many of the first `points` belong to older lineages (format/point.h) */
+    /* How many of the first `points` were written before the cluster began anew with the same id, and so
+     * belong to older lineages (format/point.h). */
+    int n_older;
     int n_expired;
     struct sweep_amount all, unneeded; /* all objects, and the unneeded ones; `unneeded` may miss a few */
-    enum err roots_err;                /* the error that keeps this sweep from counting (rule 2) */
+    /* The error that kept this sweep from finding all needed objects, so that it removes nothing (rule 2). */
+    enum err roots_err;
     char roots_why[BUCKET_WHY_MAX];
     struct sweep_state state;
 
     /* Only sweep.c uses these. */
     enum sweep_phase phase;
     struct arena arena;
-    /* To remove: old drafts, and expired points with or without a receipt. */
+    /* The old drafts and the expired restore points that this round will remove, including points whose
+     * upload was never confirmed by a receipt. */
     struct point_ids old_roots;
-    /* The index in `points` of the newest lineage's first unexpired point. */
+    /* The index in `points` of the first unexpired restore point of the cluster's current history (the newest
+     * lineage). */
     int first_kept;
-    /* A draft that is newer than all points, and the last complete point. Each may be "no object". */
+    /* The draft (unfinished restore point) that is newer than all restore points, and the last complete
+     * restore point. Each has the `kind` 0 if there is none. */
     struct object_id draft, last_complete;
-    /* The result of find_reported_point(), from before the points were listed. */
+    /* The number of the last complete restore point, as find_reported_point() has returned it before the
+     * bucket's points were listed. */
     uint32_t complete_point;
     bool had_damage, is_damage_the_error;
     bool is_backup_over; /* the backup has been turned off for backup.retention.ms */
@@ -100,16 +111,17 @@ struct sweep {
 };
 
 enum err sweep_survey(struct sweep *s, const struct image *image);
-/* The second half of a round: it saves the state, and removes expired points and unneeded objects. Call it
- * only if sweep_survey() has succeeded, and with metadata that was fetched after that call. */
+/* Does the second half of a round of garbage collection: it saves the sweep_state in the bucket, and removes
+ * expired restore points and unneeded objects. Call it only if sweep_survey() has succeeded, and with
+ * metadata that was fetched after that call. */
 enum err sweep_conclude(struct sweep *s, const struct image *image);
 
-/* Finds what a sweep would find, for the operator, without changing the bucket. It also works during a hold.
- * s->watch isn't needed. */
+/* Does a dry run of the garbage collection for the operator: it fills the results in `s`, without changing
+ * the bucket. It also works while removal is stopped by a hold (hold.h). s->watch isn't needed. */
 enum err sweep_preview(struct sweep *s, const struct image *image);
-/* Ends the hold that stops all removal, after the operator has seen sweep_preview(). The stamps of all
- * existing objects are accepted from now on, so they cause no new hold. The grace period begins anew for all
- * objects. */
+/* Allows the removal of objects again, by ending the hold (hold.h). Call it after the operator has seen the
+ * result of sweep_preview(). From now on, the metadata epochs and offsets in the names of all existing
+ * objects are accepted, so they cause no new hold. The grace period begins anew for all objects. */
 enum err sweep_release(struct sweep *s, const struct image *image);
 
 void sweep_drop(struct sweep *s);

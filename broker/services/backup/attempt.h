@@ -24,9 +24,10 @@
 
 /* What the caller must provide before it calls attempt_continue() again. */
 enum attempt_need {
-    NEED_IMAGE,     /* set attempt.metadata to an image with all changes committed by now */
-    NEED_RESPONSES, /* send each request in attempt.leaders[i].call, and wait for the responses */
-    NEED_NOTHING    /* the attempt has ended */
+    NEED_IMAGE, /* set attempt.metadata to an image with all changes committed by now */
+    /* Send the request attempt.leaders[i].call to each partition leader, and wait for all responses. */
+    NEED_RESPONSES,
+    NEED_NOTHING /* the attempt has ended */
 };
 
 enum attempt_outcome {
@@ -48,18 +49,19 @@ struct attempt_leader {
 };
 
 struct attempt {
-    /* The caller sets the fields up to `is_metadata_fresh`, and zeroes the rest. It begins by getting the
-     * current metadata. */
+    /* The caller sets the fields from here up to `is_metadata_fresh`, and zeroes all other fields. Before the
+     * first attempt_continue(), the caller gets the cluster's current metadata. */
     const struct node *node;
     struct draft *draft;
     struct bucket_call bucket;
     int64_t began_ns;
-    /* How many attempts in a row before this one have ended with a problem, and how many have ended with
-     * `hurries` set. */
+    /* How many attempts in a row before this attempt have ended with a problem that prevented a complete
+     * restore point (n_given_up), and how many have ended with much left to upload (n_catching_up, see
+     * `hurries`). */
     int n_given_up, n_catching_up;
     bool may_be_partial;
-    /* A leader that has more bytes than this to upload does so before the point's offsets are chosen, instead
-     * of afterwards. */
+    /* A partition leader with more than this many bytes to upload does the upload before the restore point's
+     * offsets are chosen, instead of afterwards. */
     int64_t rest_bytes_max;
     const struct published *metadata;
     bool is_metadata_fresh;
@@ -68,34 +70,38 @@ struct attempt {
     enum attempt_outcome outcome;
     bool hurries;                     /* much is left to upload, so the next attempt should follow at once */
     char problem[BUCKET_PROBLEM_MAX]; /* why the attempt has written no complete restore point */
-    /* The time from CUT_KEEP to CUT_END, during which no records could be deleted. */
+    /* For how long this attempt has kept the brokers from deleting records: from the step CUT_KEEP to
+     * CUT_END. */
     int64_t held_ns;
-    /* The last complete restore point. The caller sets what it knows, and the attempt corrects that from the
-     * bucket. */
+    /* The last complete restore point. The caller fills in what it knows about that point, and the attempt
+     * corrects the value by what it reads from the bucket. */
     struct complete_point complete;
     int64_t uploaded_bytes, renewed_bytes;
 
     /* ---- attempt.c's own ---- */
     enum attempt_need (*stage)(struct attempt *a);
     int64_t id;
-    enum cut_step step; /* the last step that was sent to the leaders */
+    enum cut_step step; /* the last step of the cut (cut.h) that was sent to the partitions' leaders */
     int64_t phase_began_ns;
     struct object_stamp stamp;
-    /* Whether the attempt uploads renewals (series.h), and the leaders' backlogs, before the cut. */
+    /* What the attempt uploads before it chooses the restore point's offsets. `renews`: whole partitions that
+     * are uploaded again to save space (series.h). `copies_backlog`: the records that aren't in the backup
+     * yet. */
     bool renews, copies_backlog;
     bool has_skipped_backlog;
     bool holds_commits, is_cut_confirmed;
-    bool suspects_deletion; /* a leader no longer knows a partition that it should copy */
+    /* A leader no longer knows a partition that it should upload, so the topic may be deleted. */
+    bool suspects_deletion;
     VECTOR(struct early_mark) early_marks;
     int n_new_bases; /* partitions whose backup starts over, because their log has lost records */
     struct partition_id new_base;
 };
 
-/* Returns rest_bytes_max for the next attempt: how many bytes a leader may leave to upload until after the
- * cut.
- * Each upload of a partition adds a run, for which a restore needs a request. So it is best to upload
- * everything at once, after the cut. But retention and compaction are held back meanwhile, which should last
- * only a few seconds. So the limit doubles after a quick attempt, and halves after a slow or failed one. */
+/* Returns attempt.rest_bytes_max for the next attempt: how many bytes a leader may leave to upload until
+ * after the cut, which is the moment at which the restore point's offsets are chosen.
+ * Each upload of a partition costs a later restore one more request. So it is best to upload everything at
+ * once, after the cut. But retention and compaction are paused during that upload, which should last only a
+ * few seconds. So the limit doubles after a quick attempt, and halves after a slow or failed attempt. */
 int64_t attempt_next_rest_bytes_max(const struct attempt *a);
 enum { REST_BYTES_MIN = PACK_BYTES };
 

@@ -29,6 +29,6 @@
 enum { COPY_PACKS_MAX = 8, COPY_RANGES_MAX = 16 << 10 };
 
 struct request;
-/* Serves a BackupCopy request. The caller has checked that the request is authorized, and that this broker
- * has a bucket. */
+/* Serves a BackupCopy request: uploads the requested ranges of this leader's partitions to the bucket. The
+ * caller has checked that the request is authorized, and that this broker has a bucket. */
 void copy_serve(struct request *r);

@@ -23,61 +23,71 @@ struct draft_entry {
     /* A new upload of the whole partition, which will replace `series` once it has caught up. NULL if there
      * is none. */
     struct series *renewal;
-    /* The bucket has lost tiered records of the partition below this offset. 0 if it has lost none. */
+    /* Some of the partition's tiered records below this offset are missing or damaged in the bucket. 0 if
+     * none are. */
     int64_t lost_tier_end;
-    /* From the cluster's metadata. */
+    /* The fields from here to `keeps_records` are copied from the cluster's metadata. */
     int32_t leader, leader_epoch;
-    uint8_t step;       /* enum cut_step */
-    uint8_t lifetime;   /* enum lifetime */
-    bool keeps_records; /* backup.enable */
-    /* For attempt.c. */
-    bool may_copy;   /* the leader has reported the partition's offsets, and nothing has failed since */
-    bool is_cut;     /* series.goal has the offsets of the cut, and the point needs this partition */
+    uint8_t step;       /* the enum cut_step in which the leader reports this partition's offsets */
+    uint8_t lifetime;   /* how long the topic keeps its records, as an enum lifetime (series.h) */
+    bool keeps_records; /* the topic's setting backup.enable */
+    /* The partition's progress in the current attempt to write a restore point (attempt.c). */
+    bool may_copy; /* the leader has reported the partition's offsets, and nothing has failed since */
+    /* The restore point needs this partition, and series.goal has the offsets chosen for that point. */
+    bool is_cut;
     bool has_failed; /* the partition has failed in this attempt, so the point can't be complete */
 };
 
 struct draft {
     struct heap *heap;
     struct series_source source;
-    /* How many publications in a row have failed on a lost page. After a few, draft_open() searches for all
-     * lost pages. */
+    /* How many calls of draft_publish() in a row have failed because a page (an object that lists uploaded
+     * batches) was missing or damaged. After a few such failures, draft_open() searches for all such
+     * pages. */
     int n_page_failures;
-    /* The last point or draft that was read or written, which this draft continues. "No object" if there is
-     * none. */
+    /* The restore point or draft object that was last read from the bucket or written there, and that this
+     * draft continues. Its `kind` is 0 if there is none. */
     struct object_id base;
-    /* The newest point or draft, and the newest point, that are known to be in the bucket. */
+    /* Of the objects that are known to be in the bucket: the newest that is either a restore point or a draft
+     * (`newest`), and the newest restore point (`newest_point`). */
     struct object_id newest, newest_point;
     int32_t generation;
     VECTOR(struct draft_entry) entries; /* sorted by topic id and partition index */
-    /* The first page is the next to be checked for unneeded runs (pages.h). */
+    /* The objects that list the uploaded runs (ranges of batches). The first page in this vector is the next
+     * to be checked for runs that no partition needs any more (pages.h). */
     VECTOR(struct run_page) pages;
     struct runs new_runs;
     struct snapshot_parts snapshot;
     uint64_t snapshot_hash;
-    /* The partitions that have lost tiered records, by the last audit. draft_follow_image() copies this to
-     * the entries. */
+    /* The partitions in which the last check of the bucket has found tiered records missing.
+     * draft_follow_image() copies this list into draft_entry.lost_tier_end. */
     VECTOR(struct lost_tier) lost_tiers;
-    /* What each restore point hands on to the next point. */
+    /* The fields from here on are the state that each restore point hands on to the next point. */
     uint32_t lineage;
-    /* The newest point was written by a cluster that has no log directory in common with this cluster
-     * (bucket/format/receipt.h). */
+    /* The newest restore point in the bucket was written by a cluster that has no log directory in common
+     * with this cluster, and so is probably another cluster with the same id (bucket/format/receipt.h). */
     bool has_foreign_disks;
-    struct object_id last_complete; /* "no object" if the lineage has no complete point yet */
-    bool is_broken;                 /* `last_complete` has lost objects, or may have */
+    /* The newest complete restore point of this cluster's history; its `kind` is 0 if there is none. */
+    struct object_id last_complete;
+    /* Objects of the restore point `last_complete` are missing or damaged, or may be. */
+    bool is_broken;
     struct topic_names names;
-    int64_t renewal_credit; /* see renewal_credit_after() in series.h */
+    /* Bytes that may be uploaded again only to save space; see renewal_credit_after(). */
+    int64_t renewal_credit;
 };
 
-/* Prepares the draft for an attempt to write a restore point. If the point or draft that it continues
- * (d->base) is still in the bucket, the draft is kept. Otherwise it is loaded from the newest point or draft
- * that can be read. If that has another backup.generation, the draft starts empty. Finally, it drops whatever
- * the sweeper has found damaged, so that this gets uploaded again.
+/* Prepares the draft (the uploads for the next restore point) for an attempt to write that point. If d->base,
+ * the object that the draft continues, is still in the bucket, the draft in memory is kept. Otherwise the
+ * draft is loaded from the newest readable restore point or draft in the bucket. If that object was written
+ * with another backup.generation, the draft starts empty. Finally, the draft forgets the uploads that the
+ * sweeper has found damaged, so that they are uploaded again.
  * For the first call, pass a closed draft: one that is zeroed, except for its `heap`. */
 enum err draft_open(struct draft *d, struct bucket_call *c, int32_t generation, const struct image *image,
                     struct object_stamp now);
 void draft_close(struct draft *d); /* forgets the uploads that aren't published, and frees all memory */
-/* Returns what an open draft knows about the last complete restore point. The metadata `image` tells whether
- * the points in the bucket belong to this cluster's history at all. */
+/* Returns the number, the time and the state of the last complete restore point, as the open draft knows
+ * them. The state is POINT_UNKNOWN if there is no such point, or if the metadata `image` shows that the
+ * points in the bucket don't belong to this cluster's history. */
 struct complete_point draft_complete_point(const struct draft *d, const struct image *image);
 
 /* Brings the draft's entries in line with the metadata `p`. It adds an empty entry for each new partition,
@@ -100,8 +110,8 @@ struct publication {
      * draft_open(). If the newest point in the bucket doesn't fit this metadata's history, a new lineage
      * begins (bucket/format/point.h). */
     const struct published *metadata;
-    /* The io_clock() time by which the publication must be done. Later, the sweeper may be about to remove
-     * objects that the draft refers to. */
+    /* The io_clock() time by which draft_publish() must be done. After that time, the bucket's garbage
+     * collection may be about to remove objects that the draft refers to. */
     int64_t deadline;
 };
 /* Writes the draft to the bucket, as a restore point or as a draft object, as p->kind says. After an error,

@@ -21,5 +21,6 @@ struct fresh_image {
     int polls;
 };
 
-/* Begins to wait for the current metadata. `done` is then called with &f->call, and f->err has the result. */
+/* Begins to wait until the serving loop's metadata has all changes that the active controller has decided by
+ * now. `done` is then called with &f->call, and f->err has the result. */
 void fresh_image_await(struct fresh_image *f, struct serving_loop *serving, msg_fn done);

@@ -9,8 +9,8 @@
 #pragma once
 #include "broker/node/node.h"
 
-/* True if this broker should write the restore points: it is the unfenced broker with the lowest id, by the
- * loop's metadata. */
+/* True if this broker should write the restore points, because it is the unfenced broker with the lowest id
+ * in this serving loop's copy of the metadata. */
 bool backup_is_owner(const struct serving_loop *serving);
 
 struct backup_owner *backup_owner_new(struct serving_loop *serving);

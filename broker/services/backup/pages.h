@@ -19,6 +19,8 @@
 
 enum { SCOPE_STEP_BITS = 4, SCOPE_RUNS_MAX = PAGE_RUNS_MAX << SCOPE_STEP_BITS };
 
-/* Uploads the runs in d->new_runs as pages, and adds those to d->pages. After an error, the caller must close
- * the draft. If object_is_lost() is true for the error, the bucket has lost a page. */
+/* Uploads the descriptions of the newly copied batches (d->new_runs) as pages, which are objects that list
+ * such descriptions, and adds those pages to d->pages. It also tidies a few older pages. After an error, the
+ * caller must close the draft. If object_is_lost() is true for the error, an older page is missing or
+ * damaged. */
 enum err draft_write_pages(struct draft *d, struct bucket_call *c, struct object_stamp stamp);

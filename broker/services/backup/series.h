@@ -19,23 +19,26 @@
 /* The offsets that a restore point must have of one partition: from `start` to log.end. */
 struct series_goal {
     struct log_mark log;
-    /* Tiered storage has the offsets between these two; the backup uploads the rest. */
+    /* Tiered storage has the offsets from `start` up to `runs_from`. The backup uploads the offsets from
+     * `runs_from` on. */
     int64_t start, runs_from;
 };
 
 struct series {
     struct point_partition saved;
     struct series_goal goal;
-    /* The leader epoch in which the leader has shown that its log continues the series (rule 2). -1 if no
-     * leader has. */
+    /* The leader epoch in which the leader has shown that its log still has the last uploaded batch, so that
+     * the uploads can continue from there (rule 2). -1 if no leader has shown that. */
     int32_t proven_epoch;
-    /* The log's count of rewritten segments (log_mark.rewrites) at the last upload in `proven_epoch`. -1 if
-     * it is unknown. */
+    /* How often compaction or a repair had replaced segments of the leader's log (log_mark.rewrites), at the
+     * last upload in the leader epoch `proven_epoch`. -1 if that count is unknown. */
     int32_t rewrites;
-    bool has_caught_up; /* the series has reached a goal at least once since it began */
+    /* The uploads have reached the end offset of a `goal` at least once since the series began. */
+    bool has_caught_up;
 };
 
-/* Supplies the id and the start time for each new series. */
+/* Supplies the id and the start time whenever a partition's backup starts over, and so begins a new
+ * series. */
 struct series_source {
     uint64_t last_id;
     int64_t now_ms;
@@ -45,25 +48,27 @@ struct series series_from_point(const struct point_partition *saved, int64_t las
 bool series_has_runs(const struct series *s);
 bool series_is_proven(const struct series *s);
 bool series_is_complete(const struct series *s);
-/* Estimates how many bytes the series still has to upload to reach its goal. */
+/* Estimates how many bytes of the partition still have to be uploaded to reach the end offset in s->goal. */
 int64_t series_backlog_bytes(const struct series *s);
 
-/* Sets the offsets that the series must reach, and advances the series' start to the log's start. Returns
- * false if the log has lost or changed records that the series has. The series then starts over with a new
- * base. */
+/* Sets the offsets that the partition's backup (the series) must cover, and advances the backup's start
+ * offset to the log's start. Returns false if the log has lost or changed records that are already uploaded.
+ * The series then starts over, and uploads the partition from its start. */
 bool series_set_goal(struct series *s, const struct series_goal *goal, struct series_source *source);
 void series_begin_base(struct series *s, struct series_source *source);
-/* Appends an uploaded run to the series. Returns false, and adds nothing, if the run belongs to another
- * series, doesn't continue this one, or goes beyond the goal. */
+/* Appends an uploaded run (a range of batches) to the partition's backup `s`. Returns false, and adds
+ * nothing, if the run has another series id, doesn't continue the uploaded offsets, or goes beyond
+ * s->goal. */
 bool series_add_run(struct series *s, const struct run *run);
-/* Returns false if the series no longer needs the run, because the run ends at or before saved.runs_from. */
+/* Returns false if the partition's backup `s` no longer needs the run (an uploaded range of batches), because
+ * the run ends at or before s->saved.runs_from, the first offset that the backup needs. */
 bool series_needs_run(const struct series *s, const struct run *run);
-/* If the series no longer needs the run, subtracts the run from the series' totals, and returns true.
- * Otherwise returns false. */
+/* If the partition's backup `s` no longer needs the run (an uploaded range of batches), subtracts the run
+ * from the backup's counts of bytes and runs, and returns true. Otherwise returns false. */
 bool series_drop_run(struct series *s, const struct run *run);
-/* Describes, for a restore point, a partition whose leader hasn't reported its offsets. The result has the
- * partition's records in tiered storage, `tier`, and after them whatever the series has already uploaded.
- * `tier` may be NULL. */
+/* Builds the restore point's entry for a partition whose leader hasn't reported its offsets. The entry covers
+ * the partition's records in tiered storage (`tier`), followed by the records that the backup `s` has already
+ * uploaded. `tier` may be NULL. */
 struct point_partition series_join_tier(const struct series *s, const struct image_tier *tier);
 
 /* ---- what is uploaded again, only to save space ----
@@ -73,9 +78,9 @@ struct point_partition series_join_tier(const struct series *s, const struct ima
  * and a topic that keeps its records for a week never has to be uploaded again. */
 
 /* Classes of topics by how long they keep their records. The values 0 to 5 stand for up to 3 hours, 12 hours,
- * 2 days, 8 days, 32 days and 128 days. A leader uploads the classes in this order, into separate packs. Only
- * a rest of less than 1 MiB shares a pack with the next class. So a long-lived run keeps at most 1 MiB of
- * shorter-lived runs in the bucket. */
+ * 2 days, 8 days, 32 days and 128 days. A leader uploads the classes in this order, into separate objects
+ * (packs), so that each object expires as a whole. Only a remainder of less than 1 MiB shares an object with
+ * the next class. So long-lived records keep at most 1 MiB of expired records per object in the bucket. */
 enum lifetime { LIFETIME_SHORTEST, LIFETIME_COMPACTED = 6, LIFETIME_UNLIMITED };
 enum lifetime lifetime_of(const struct log_config *settings, bool is_tiered);
 
@@ -83,11 +88,11 @@ enum lifetime lifetime_of(const struct log_config *settings, bool is_tiered);
  * in the bucket, or shortens the lists of runs enough, to be worth the upload. */
 enum renewal {
     RENEWAL_NONE,
-    /* Renew if the budget allows it. Restore points go on using the old series until the new series has
-     * caught up. */
+    /* Upload the partition again if the budget (renewal_credit_after()) allows it. Restore points go on using
+     * the old upload until the new upload has caught up. */
     RENEWAL_DUE,
-    /* A renewal beside the old series hasn't worked. So the series starts over, and complete restore points
-     * wait for it. */
+    /* Uploading the partition again while keeping the old upload hasn't worked. So the partition's backup
+     * starts over, and no restore point is complete until the new upload has caught up. */
     RENEWAL_OVERDUE
 };
 enum renewal series_renewal(const struct series *s, enum lifetime lifetime, int64_t now_ms,

@@ -228,8 +228,9 @@ struct ctl_ops {
     void (*propose)(void *arg, struct ctl_batch *b);
     void (*random)(void *arg, uint8_t seed[16]);
     void (*no_memory)(void *arg); /* called when a request was refused for lack of memory; may be NULL */
-    /* Called for each metadata record that the controller writes for the request `r`, so that the caller can
-     * observe the changes. `before` is the metadata that the record is about to change. May be NULL. */
+    /* An optional callback, which runs for each metadata record that the controller writes for the request
+     * `r`, so that the caller can observe the changes. `before` is the metadata that the record is about to
+     * change. */
     void (*record)(void *arg, const struct ctl_request *r, const struct image *before,
                    const struct meta_record *record);
     /* Called when a request is decided, before its records have committed. r->err is set, and the records end

@@ -76,9 +76,9 @@ enum process_state { PROCESS_GONE, PROCESS_PAUSED, PROCESS_RUNS };
  * file. The new process must inherit the descriptor *fd, and the caller then closes its own copy. *fd is -1
  * if no descriptor is needed. Returns 0, or an errno value after an error. */
 int system_mark_process(const char *mark, int *fd);
-/* Records that the process with this identifying file (`mark`) was paused or resumed. Call this after sending
- * SIGSTOP or SIGCONT. The POSIX variant can't ask the kernel whether a process is paused, and knows only of
- * the recorded pauses. */
+/* Records that a process was paused or resumed. Call this after sending SIGSTOP or SIGCONT. `mark` is the
+ * path that system_mark_process() got for that process. In a build with SYSTEM=posix, system_process_state()
+ * can't ask the kernel whether a process is paused, and knows only of the recorded pauses. */
 void system_note_pause(const char *mark, bool is_paused);
 /* Returns the state of the process that has this pid and this identifying file (`mark`). A process that is
  * exiting still counts as running, because it holds its ports and locks until its last thread has ended. */

@@ -51,7 +51,8 @@ struct secured_node {
     const char *creator;
     /* The names for this node's certificate, such as "DNS:a.example,IP:10.0.0.1". */
     const char *hosts;
-    /* The paths of the authority's files, separated by commas; a null slice for authority.pem. */
+    /* The paths of the PEM files with the key and the certificate of the cluster's certificate authority,
+     * separated by commas. If the slice is null, the node uses authority.pem in `dir`. */
     struct slice authority_files;
     /* The file with admin's password; NULL if the password is derived from the authority. */
     const char *password_file;

@@ -139,10 +139,10 @@ bool point_runs_are_complete(const struct point_partition *p, const struct runs 
  * into `all`. */
 struct runs *point_assign_runs(const struct restore_point *point, struct runs all, struct arena *a);
 
-/* A selection of partitions from a restore point. It tells which pages (objects that list uploaded ranges of
- * batches, or "runs") to download for those partitions, and which selected partition a run belongs to. So a
- * reader can go through the pages once, without keeping the runs in memory. `chosen` has `n` indexes into
- * point->partitions, or is NULL to select all partitions. */
+/* A selection of partitions from a restore point. A "run" is an uploaded range of batches, and a "page" is an
+ * object that lists runs. The selection tells which pages to download, and which selected partition a run
+ * belongs to. So a reader can go through the pages once, without keeping the runs in memory. `chosen` has `n`
+ * indexes into point->partitions, or is NULL to select all partitions. */
 struct point_choice {
     const struct restore_point *point;
     const int *chosen;

@@ -343,7 +343,8 @@ bool restore_read_slices(struct restore *r, struct partition_list all, slice_fn 
  * calls `each`. But it leaves out the ranges of batches that the plan skips entirely as missing or damaged.
  * If a partition lacks any offsets that the plan doesn't skip, the partition's topic fails. */
 bool restore_load_slices(struct restore *r, struct partition_list all, slice_fn each, void *arg);
-/* Adds to `holes` the offsets within `all` that none of the `runs` (uploaded ranges of batches) covers. */
+/* Adds to `holes` the offsets within `all` that none of the `runs` (uploaded ranges of batches) covers. If a
+ * run begins beyond the end of `all`, the hole before that run reaches beyond `all` too. */
 void restore_find_holes(struct restore *r, const struct runs *runs, struct offset_range all,
                         struct ranges *holes);
 /* topics.c */

@@ -55,8 +55,9 @@ struct peer {
         /* True once the client has tried the node's last seen IP address in this round through the addresses.
          * That address is tried after all addresses of the host name. */
         bool dialled;
-        /* How often the current attempt to connect has started over, because it had skipped an address of the
-         * host name as too slow. Each new round waits twice as long before it skips an address. */
+        /* The number of times that the current attempt to connect has started over. The attempt starts over
+         * if all addresses have failed, including `addr`, but one was skipped as slow and so may still work.
+         * Each new round waits twice as long before it skips an address, up to SKIP_NAME_MAX_MS. */
         int rounds;
     } seen;
     /* True if the client has logged that a different node answers at this address. Reset when the connection

@@ -91,8 +91,8 @@ bool sql_cluster_find_topic_id(struct sql_cluster *c, const char *topic, enum sq
  * sql_cluster_limit_waiting() has set. */
 bool sql_cluster_await_brokers(struct sql_cluster *c, const char *topic, struct sql_error *e);
 /* Sets *partitions to the number of partitions of a topic that the caller expects to exist. If the broker
- * that is asked doesn't know the topic, the function waits until all brokers agree, and asks again.
- * *partitions is 0 if the topic is still unknown then. */
+ * that is asked doesn't know the topic, the function waits up to 3 s for all live brokers to agree on whether
+ * the topic exists, and asks again. *partitions is 0 if the topic is still unknown then. */
 bool sql_cluster_count_needed_partitions(struct sql_cluster *c, const char *topic, int32_t *partitions,
                                          struct sql_error *e);
 /* Creates a topic. Also succeeds if the topic exists already. If `topic->replicas` is -1, the cluster's

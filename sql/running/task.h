@@ -13,7 +13,9 @@ struct sql_task_options {
     struct sql_reporter *reporter; /* NULL if the task sends no status reports */
     /* The SQL server to which the servers' group has assigned the query; NULL if there is none. */
     const char *server;
-    bool is_in_catalog; /* the query is stored in the catalog, so its state topic exists already */
+    /* True if the query is stored in the catalog, so its state topic exists already. False if the query
+     * comes from a file; the task then creates the state topic if necessary. */
+    bool is_in_catalog;
     /* A query without stored state may start only if its output topic is empty. Otherwise a query whose state
      * was deleted would write its results twice. */
     bool needs_empty_sink;

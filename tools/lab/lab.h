@@ -107,9 +107,12 @@ bool lab_node_start(struct lab *lab, struct lab_node *node);
 bool lab_stop(struct lab *lab, struct lab_node *const *nodes, int n);
 /* Sets the client options lab->t->options, so that the command can connect to this test cluster. */
 bool lab_init_client_options(const struct lab *lab);
-/* Waits until every node that is running at the time of the call serves clients. The function keeps waiting
- * for a node that is suspended meanwhile, because a debugger or a sanitizer suspends a process for a moment,
- * also just before the process ends with an error. */
+/* Waits until every node that is running at the time of the call serves clients. Returns false after printing
+ * an error, such as that a node has ended or the time is up. If no majority of the controllers runs, the
+ * function only warns, and doesn't wait.
+ *
+ * A node that is suspended during the wait is still waited for. A sanitizer suspends a failing process for a
+ * moment before the process ends, and that failure must not be missed. */
 bool lab_wait_until_ready(struct lab *lab);
 
 /* Returns the node's roles, as in the setting process.roles. */

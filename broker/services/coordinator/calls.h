@@ -65,8 +65,8 @@ void coordinator_calls_add_all(struct coordinator_calls *calls, const void *in);
 /* Refuses one key without calling its coordinator: puts `err` into `out`, in the place where the coordinator
  * would put it. */
 void coordinator_calls_refuse(const struct coordinator_calls *calls, const void *in, void *out, enum err err);
-/* Sends the calls that were added to the event loops of their coordinators. done() runs when all calls have
- * returned. This function may be called again once done() has run. */
+/* Sends each added call to the event loop of its coordinator. done() runs when all calls have returned. This
+ * function may be called again once done() has run. */
 void coordinator_calls_send(struct coordinator_calls *calls);
 /* Adds and sends the calls to coordinators for a request that names `n` keys, such as group ids, without
  * blocking the event loop. add() runs for each index through request_for_each(), and gets `calls` as its

@@ -79,12 +79,15 @@ def troubled(tmp_path_factory):
     for topic, records in ("scans", 1000), ("short", 500), ("payments", 0):
         clients.create_topic(cluster, topic, 1)
         troubles.fill(cluster, topic, 1, records)
+    clients.create_topic(cluster, "skewed", 2)
+    troubles.fill(cluster, "skewed", 1, 2000)
     clients.consumer(cluster, {"group.id": "ret"}).commit(offsets=[TopicPartition("short", 0, 0)], asynchronous=False)
     cluster.weir("configs", "--alter", "--topic", "short", "--add-config", "retention.ms=60000")
     with troubles.open_transaction(cluster, "payments"), troubles.four_troubles(cluster), troubles.running(
             troubles.member(cluster, "ledger", "payments", lambda *_: True, {"isolation.level": "read_committed"}),
             troubles.batch_member(cluster, "ocr", "scans", records=100, seconds=50),
             troubles.late_member(cluster, "mailer", "sales"),
+            troubles.slow_member(cluster, "tenants", "skewed"), troubles.slow_member(cluster, "tenants", "skewed"),
             troubles.member(cluster, "healthy", "clicks", lambda *_: True),
             troubles.member(cluster, "thumbnails", "photos", lambda *_: True, {"fetch.max.bytes": 50000, "message.max.bytes": 50000})):
         yield cluster
@@ -122,6 +125,12 @@ class TestTroubles:
         assert "too slow" in described.stderr and "behind" not in described.stdout, "a pipe gets Kafka's table"
         assert re.search(r"Group reports is \d+ min behind, and that is growing", on_terminal(troubled, "consumer-groups describe reports",
                                                                                                columns=200))
+
+    def test_a_hot_partition_is_named_with_its_member(self, troubled):
+        """One of two partitions has all records. A group with a single partition has no hot one."""
+        assert "100 % of the lag lies in the hot partition skewed-0, which client tenants-worker at /127.0.0.1 reads. " \
+               "More consumers can't help," in wait_for_cause(troubled, "tenants", "too-slow")["detail"]
+        assert "hot partition" not in wait_for_cause(troubled, "reports", "too-slow")["detail"]
 
     def test_a_stuck_partition_is_named_with_its_member(self, troubled):
         assert "orders-1 at offset 7, which client billing-worker" in wait_for_cause(troubled, "billing", "stuck-partition")["detail"]
@@ -308,6 +317,13 @@ def test_what_applications_do_all_day_is_not_told(node, tmp_path):
     wait_for_event(node, "client weir-tools. set the offsets")
     assert sentences(node, "--topic", "app-repartition")[1:] == [
         f"set the offsets of group flink: app-repartition-0 to offset {offset}" for offset in (0, 1)]
+
+
+def test_top_explains_that_logins_count_for_anonymous(tmp_path):
+    cluster = new_cluster(tmp_path, 1).start()
+    until("the user is explained", lambda: "ANONYMOUS includes the requests with which clients and nodes log in." in cluster.weir(
+        "top users", *login(cluster, "admin")).stdout)
+    cluster.stop()
 
 
 def test_failed_logins_and_denials_are_told_without_secrets(tmp_path):

@@ -9,7 +9,7 @@
 #include "tools/groups/streams_groups.h"
 #include <stdlib.h>
 
-enum { WATCH_MS = 1000 };
+enum { WATCH_MS = 1000, HOT_MIN_PERCENT = 80 };
 
 /* A partition that is assigned to a member of the group, or for which the group has a committed offset. */
 struct lag {
@@ -101,6 +101,35 @@ static int64_t committed_offset(const struct lag *r)
 static bool has_lag(const struct lag *r)
 {
     return r->committed && r->end >= 0;
+}
+
+/* Only partitions that a member reads count. A partition without a committed offset may be entirely unread, so all its records count
+ * as lag. */
+static struct hot_partition find_hot_partition(struct lags lags)
+{
+    const struct lag *hottest = NULL;
+    double sum = 0, most = 0;
+    int n_assigned = 0;
+
+    for (const struct lag *l = lags.v; l < lags.v + lags.n; l++) {
+        if (!l->member)
+            continue;
+        if (l->end < 0)
+            return (struct hot_partition){0};
+        const int64_t next = committed_offset(l) > 0 ? committed_offset(l) : 0;
+        const double lag = l->end > next ? (double)(l->end - next) : 0;
+
+        n_assigned++;
+        sum += lag;
+        if (has_lag(l) && lag > most) {
+            most = lag;
+            hottest = l;
+        }
+    }
+    if (!hottest || n_assigned < 2 || 100 * most < HOT_MIN_PERCENT * sum)
+        return (struct hot_partition){0};
+    return (struct hot_partition){hottest->topic, hottest->partition, (int)(100 * most / sum),
+                                  hottest->member};
 }
 
 /* Adds a number to the row, or null if it is negative (unknown). */
@@ -308,12 +337,13 @@ static void group_print(struct tool *t, const struct group *group, struct lags l
     row_end(r);
 }
 
-static void print_described_groups(struct tool *t, const struct groups *g, struct lags lags)
+static void print_described_groups(struct tool *t, struct groups *g, struct lags lags)
 {
     rows_begin(&t->rows, NULL, NULL);
-    for (const struct group *group = g->v; group < g->v + g->n; group++) {
+    for (struct group *group = g->v; group < g->v + g->n; group++) {
         struct lags own = lags_take(&lags, group);
 
+        group->hot = find_hot_partition(own);
         if (!group->exists) {
             tool_fail(t, "there is no %s group %.*s; `weir groups --list` shows groups of all types",
                       group_kind(t)->name, (int)group->id.len, group->id.p);

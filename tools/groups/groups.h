@@ -39,6 +39,14 @@ struct group {
     const struct NodeLoadResponse_Row *throttled;
     /* A member that an ACL keeps from reading a topic; NULL if none is known. */
     const struct NodeLoadResponse_Row *denied;
+    /* The partition that has most of the lag of a consumer group with several partitions, and its share of
+     * that lag. `percent` is 0 if there is no such partition. */
+    struct hot_partition {
+        struct slice topic;
+        int32_t partition;
+        int percent;
+        const struct group_member *member;
+    } hot;
 
     /* These three fields are only for streams groups, which don't use the assignor, the epochs or the members
      * above. */

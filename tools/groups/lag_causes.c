@@ -135,6 +135,18 @@ static const char *advice_text(struct arena *a, const struct group *g)
                         arena_str(a, v->topic), v->partition);
 }
 
+static const char *hot_partition_text(struct arena *a, const struct hot_partition *hot)
+{
+    return arena_printf(a,
+                        "%d %% of the lag lies in the hot partition %s-%d, which client %s at %s reads. More "
+                        "consumers can't help%s, because only one consumer reads a partition: look for "
+                        "skewed keys, or make that consumer faster",
+                        hot->percent, arena_str(a, hot->topic), hot->partition,
+                        arena_str(a, hot->member->client), arena_str(a, hot->member->host),
+                        hot->member->assigned.n > 1 ? " except by taking over that client's other partitions"
+                                                    : "");
+}
+
 /* NULL: the group keeps up. */
 static const char *cause_text(struct arena *a, const struct group *g)
 {
@@ -153,6 +165,8 @@ static const char *cause_text(struct arena *a, const struct group *g)
     if (place)
         return arena_printf(a, "%s; the oldest record waits in %s%s", arena_str(a, v->detail), place,
                             advice_text(a, g));
+    if (has_cause(g, LAG_TOO_SLOW) && g->hot.percent > 0)
+        return arena_printf(a, "%s; %s", arena_str(a, v->detail), hot_partition_text(a, &g->hot));
     return v->cause.len > 0 ? arena_str(a, v->detail) : NULL;
 }
 

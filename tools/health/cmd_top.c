@@ -1,4 +1,5 @@
 /* `weir top`: shows the busiest clients, users, topics and partitions of the cluster. At a terminal it refreshes itself. */
+#include "base/fairness/account.h"
 #include "base/text/text.h"
 #include "base/text/units.h"
 #include "tools/cli/commands.h"
@@ -131,6 +132,16 @@ static int row_limit(const struct tool *t, const struct top *top)
     return top->lines == 0 ? ROWS_DEFAULT : fit > ROWS_MIN ? fit : ROWS_MIN;
 }
 
+/* Beside users who have logged in, ANONYMOUS would look like a hole in the cluster's security. */
+static void explain_anonymous(struct rows *r, const struct top *top, struct load_rows users)
+{
+    if (users.n < 2 || top->view == LOAD_TOPICS || top->view == LOAD_PARTITIONS)
+        return;
+    for (int i = 0; i < users.n; i++)
+        if (slice_is(users.v[i].user, ANONYMOUS_USER))
+            rows_printf(r, ANONYMOUS_USER " includes the requests with which clients and nodes log in.\n");
+}
+
 static void show(struct tool *t, const struct top *top)
 {
     struct rows *r = &t->rows;
@@ -142,6 +153,7 @@ static void show(struct tool *t, const struct top *top)
     row_int(r, "brokers", load.n_brokers);
     rows_printf(r, "The load of %d broker%s in the last 5 to 10 s, sorted by %s\n", load.n_brokers,
                 load.n_brokers == 1 ? "" : "s", ORDERS[top->order]);
+    explain_anonymous(r, top, load.views[LOAD_USERS]);
     rows_begin(r, "missingNodes", NULL);
     for (int i = 0; i < load.missing.n; i++) {
         row_begin(r, NULL);

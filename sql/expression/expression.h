@@ -29,6 +29,8 @@ struct sql_scope_column {
     bool is_time; /* a BIGINT such as ROWTIME, which may be compared with a TIMESTAMP or a date in a string */
     /* The compiler notes here whether the query uses the column as a whole; NULL if nobody needs to know. */
     struct sql_demand *demand;
+    /* The column's topic, if that has no records from which to infer its real columns; otherwise NULL. */
+    const char *empty_topic;
 };
 
 struct sql_expression;

@@ -105,15 +105,22 @@ static const struct sql_scope_column *find_column(const struct sql_scope *scope,
 static bool fail_unknown_column(const struct sql_scope *scope, const struct sql_node *node,
                                 struct sql_error *e)
 {
-    const char *qualifier = as_written(node->qualifier);
+    const char *qualifier = as_written(node->qualifier), *empty_topic = NULL;
     struct arena *a = scope->context->arena;
     struct sql_fields fields = {0};
 
     for (const struct sql_scope *s = scope; s; s = s->outer)
         for (int i = 0; i < s->columns.n; i++)
-            if (sql_qualifier_fits(node->qualifier, &s->columns.v[i]))
+            if (sql_qualifier_fits(node->qualifier, &s->columns.v[i])) {
                 *vector_add(scope->context->heap, &fields) = s->columns.v[i].field;
-    if (fields.n || !qualifier)
+                empty_topic = empty_topic ?: s->columns.v[i].empty_topic;
+            }
+    if (empty_topic)
+        sql_fail_at(e, node->name.place,
+                    "there is no column %s; the topic %s has no records from which to infer columns. Write a "
+                    "record first, or declare the columns with CREATE STREAM",
+                    as_written(node->name), empty_topic);
+    else if (fields.n || !qualifier)
         fail_unknown(a, "column", node->name, &fields, e);
     else if (find_column(scope, &(struct sql_node){.name = node->qualifier}))
         sql_fail_at(e, node->place, "%s is a column; for a field in it, write %s->%s", qualifier, qualifier,

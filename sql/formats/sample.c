@@ -403,6 +403,8 @@ static bool infer_part(struct sample *s, enum sql_column_part part, struct sql_e
         return false;
     if (!type_from_schemas(s, &c, serde, &type, e))
         return false;
+    if (part == SQL_IN_VALUE)
+        s->source->lacks_sample = s->n == 0 && !type;
     sql_part_add_columns(s->arena, s->source, part,
                          (part == SQL_IN_KEY ? choose_key : choose_value)(s, &c, type));
     return true;

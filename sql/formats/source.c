@@ -50,6 +50,7 @@ const struct sql_demand *sql_source_add_to_scope(const struct sql_source *source
 {
     const struct sql_column *columns = source->columns.v;
     const int n = source->columns.n;
+    const char *empty_topic = source->lacks_sample ? source->topic : NULL;
     struct sql_demand *demands = arena_alloc(scope->context->arena, (size_t)n * sizeof(*demands));
 
     for (int i = 0; i < n; i++)
@@ -62,7 +63,7 @@ const struct sql_demand *sql_source_add_to_scope(const struct sql_source *source
     for (int i = 0; i < n; i++)
         if (columns[i].part != SQL_IN_KEY)
             add_to_scope(scope, (struct sql_scope_column){qualifier, columns[i].field, first_slot + i,
-                                                          .demand = &demands[i]});
+                                                          .demand = &demands[i], .empty_topic = empty_topic});
     for (int i = 0; i < SQL_PSEUDO_COLUMNS; i++)
         if (i != SQL_WINDOWSTART && i != SQL_WINDOWEND)
             add_to_scope(scope, (struct sql_scope_column){qualifier, pseudo_fields[i], first_slot + n + i,

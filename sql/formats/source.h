@@ -86,6 +86,8 @@ struct sql_source {
     /* The topic is used without a CREATE: the columns come from the registry or a sample, and the key is the
      * column ROWKEY. */
     bool is_undeclared;
+    /* The columns were to be inferred, but the topic has neither records nor a schema. This isn't saved. */
+    bool lacks_sample;
     bool shows_tombstones; /* tombstones are rows too, as with FROM RECORDS('topic') */
     struct sql_columns columns;
     struct sql_serde key, value;

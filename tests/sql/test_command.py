@@ -71,6 +71,14 @@ def test_a_pipe_gets_whole_values_and_no_summary(shop):
     assert (done.stdout.splitlines()[2:], done.stderr) == (["x" * 200, "NULL"], "")
 
 
+@pytest.mark.parametrize("emit", ["", "EMIT CHANGES"])
+def test_an_unknown_column_of_an_empty_topic_is_explained(shop, emit):
+    topic = f"unwritten{len(emit)}"
+    shop.weir("topics", "create", topic)
+    error = shop.weir("sql", f"SELECT u FROM {topic} {emit}", code=1).stderr
+    assert f"the topic {topic} has no records from which to infer columns" in error and "CREATE STREAM" in error
+
+
 def test_an_error_names_the_file_and_points_at_its_place(shop, tmp_path):
     (tmp_path / "q.sql").write_text("SELECT id,\n  oops FROM shop-orders;\n")
     message, *excerpt = shop.weir("sql", "--file", "q.sql", cwd=tmp_path, code=1).stderr.splitlines()

@@ -81,6 +81,19 @@ def test_a_command_waits_for_an_overloaded_server(server, many_packs):
     assert "check bucket.access.key" in weir("backup", "verify", *server.flags, code=1).stderr
 
 
+def test_backup_asks_the_cluster_for_a_bucket_that_nothing_else_names(start_cluster, bucket):
+    """With --bucket, the cluster of the environment may be down."""
+    cluster = start_cluster(*QUICK, nodes=1)
+    clients.create_topic(cluster, "t")
+    await_point(bucket, cluster)
+    env = {**os.environ, "WEIR_BOOTSTRAP_SERVERS": cluster.bootstrap}
+    assert "complete" in weir("backup", "list", env=env).stdout
+    assert "is intact. Partitions, with those of internal topics: " in cluster.weir("backup verify").stdout
+    assert "the cluster has no bucket.url" in start_cluster(nodes=1, bucket=None).weir("backup list", code=1).stderr
+    cluster.stop()
+    assert "complete" in weir("backup", "list", "--bucket", bucket.url, env=env).stdout
+
+
 def test_verify_advises_by_the_kind_of_loss(server, many_packs):
     """--quick reads no pack that exists, so it finds only the missing one. Only damage needs a new generation."""
     def verify(*words, code=1):

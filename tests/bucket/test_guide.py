@@ -1,12 +1,17 @@
 """Runs the commands of docs/bucket.md."""
 import json
+import os
+import re
 import shlex
 
-from harness import ROOT, clients, documents
+from harness import BIN, ROOT, clients, documents
+from harness.cleanup import at_end
 from harness.node import weir
+from harness.process import run
 from harness.wait import until
 
 GUIDE = (ROOT / "docs/bucket.md").read_text()
+AT_THE_DESK = "Try the backup at your desk"
 
 
 def test_the_commands_of_the_guide_work(start_cluster, bucket):
@@ -40,4 +45,16 @@ def test_the_commands_of_the_guide_work(start_cluster, bucket):
     new = start_cluster(nodes=1)
     for heading in ("Restore a cluster", "Tiered storage", "After a recovery of the metadata"):
         follow(heading, new)
-    assert not left
+    assert list(left) == [AT_THE_DESK]
+
+
+def test_a_lab_backs_up_into_a_directory(tmp_path):
+    """Only --port 0 is added."""
+    def shell(command):
+        return run("bash", "-c", command, cwd=tmp_path, env={**os.environ, "PATH": f"{BIN}:{os.environ['PATH']}"}).stdout
+
+    (_, make_directory), (_, start) = documents.prompted(documents.sections(GUIDE)[AT_THE_DESK])
+    at_end(lambda: weir("lab", "stop", "--dir", tmp_path / "lab"))
+    shell(make_directory)
+    bootstrap = re.search(r"Clients connect to (\S+)", shell(f"{start} --port 0"))[1]
+    until("there is a point", lambda: "complete" in weir("backup", "list", "-b", bootstrap, code=None).stdout)

@@ -4,9 +4,11 @@
 #include "bucket/format/snapshot.h"
 #include "bucket/store/jobs.h"
 #include "tools/backup/points.h"
+#include "tools/backup/target.h"
 #include "tools/backup/verify.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
+#include "tools/client/session.h"
 
 /* clang-format off */
 const struct flag flags_backup[] = {
@@ -16,9 +18,11 @@ const struct flag flags_backup[] = {
     FLAG_POINT,
     {"quick", 0, FLAG_BOOL, NULL, NULL, NULL, "verify only that all objects exist, and download no records"},
     {"lineage", 0, FLAG_TEXT, "NUMBER", NULL, NULL, "delete all points of this lineage, which must not be the newest"},
-    FLAGS_BUCKET,
+    FLAGS_BUCKET("bucket.url of --config, or else of the cluster that -b or WEIR_BOOTSTRAP_SERVERS names"),
     FLAG_DRY_RUN,
     FLAG_YES,
+    {"bootstrap-server", 'b', FLAG_TEXT, "HOST:PORT,...", NULL, NULL, "ask these brokers for bucket.url; the environment variable WEIR_BOOTSTRAP_SERVERS sets the default"},
+    {"command-config", 'c', FLAG_TEXT, "FILE", NULL, NULL, "a file with settings of the client, such as TLS and SASL; WEIR_COMMAND_CONFIG sets the default"},
     FLAGS_TOOL,
     {0},
 };
@@ -241,12 +245,10 @@ static void verify(struct backup_source *s, const struct folder_points *points)
     row_optional(r, "bytes", !is_quick, x.verification.bytes);
     row_label(r, "bytes", "%s", text_of_bytes(&t->arena, x.verification.bytes));
     if (!err && !x.has_losses)
-        row_print(
-            r,
-            is_quick
-                ? "Restore point {point} of {time} has all its objects. Partitions: {partitions}. The "
-                  "records weren't read.\n"
-                : "Restore point {point} of {time} is intact. Partitions: {partitions}. Records: {bytes}.\n");
+        row_print(r, is_quick ? "Restore point {point} of {time} has all its objects. Partitions, with those "
+                                "of internal topics: {partitions}. The records weren't read.\n"
+                              : "Restore point {point} of {time} is intact. Partitions, with those of "
+                                "internal topics: {partitions}. Records: {bytes}.\n");
     row_end(r);
     if (backup_source_check(s, err) && x.has_losses)
         advise(&x, &id);
@@ -338,6 +340,26 @@ static bool names_a_time(struct tool *t)
            !object_name_parse(text, &(struct object_id){0});
 }
 
+/* The packaged settings win over WEIR_BOOTSTRAP_SERVERS, because the command must work on a node while the cluster is down. */
+static bool ask_cluster_for_bucket(struct tool *t)
+{
+    struct backup_settings packaged = {0};
+
+    if (!flag_text(&t->flags, "bootstrap-server") || backup_flags_name_bucket(t))
+        return true;
+    if (!flag_given(&t->flags, "bootstrap-server") && !backup_add_source_settings(t, &packaged))
+        return false;
+    for (int i = 0; i < packaged.n; i++)
+        if (slice_starts_with(SLICE(packaged.v[i]), "bucket.url="))
+            return true;
+    const char *url = session_begin(t) ? backup_ask_cluster_for_url(t) : NULL;
+
+    if (url && !*url)
+        tool_fail(t, "the cluster has no bucket.url; name a bucket with --bucket URL");
+    flag_set_default(&t->flags, "bucket", url);
+    return !t->ended;
+}
+
 void cmd_backup(struct tool *t)
 {
     const char *word = tool_first_argument(t);
@@ -358,7 +380,7 @@ void cmd_backup(struct tool *t)
         tool_usage(t, "delete takes no time; give --point a number from `weir backup list`");
     else if (action != delete_points && flag_given(&t->flags, "lineage"))
         tool_usage(t, "only delete takes --lineage; choose a point of a lineage with --point");
-    if (!action || t->ended)
+    if (!action || t->ended || !ask_cluster_for_bucket(t))
         return;
     t->world->interruptible(t->world->arg);
     if (!backup_source_open(t, &source))

@@ -30,7 +30,7 @@ const struct flag flags_bucket[] = {
     FLAGS_CONNECTION,
     {"replace", 0, FLAG_BOOL, NULL, NULL, NULL, "reattach without asking the brokers, even if that deletes records which were produced since"},
     {"give-up-forgotten", 0, FLAG_BOOL, NULL, NULL, NULL, "release: also if `status` lists forgotten records, which are then removed"},
-    FLAGS_BUCKET,
+    FLAGS_BUCKET("bucket.url of --config"),
     FLAG_DRY_RUN,
     FLAG_YES,
     FLAGS_TOOL,

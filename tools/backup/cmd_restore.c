@@ -27,7 +27,8 @@ const struct flag flags_restore[] = {
      "read all records first, name the records that are lost, and restore all others"},
     {"skip-groups", 0, FLAG_BOOL, NULL, NULL, NULL, "leave out the groups' offsets"},
     FLAG_POINT,
-    FLAGS_BUCKET,
+    FLAGS_BUCKET(
+        "bucket.url of a --config that you give, or else of the cluster, or else of " PACKAGED_SETTINGS),
     FLAGS_TARGET,
     FLAG_DRY_RUN,
     FLAG_YES,
@@ -157,16 +158,6 @@ static bool check_filters(struct restore_command *c)
 
 /* ---- the point ---- */
 
-static bool names_bucket(struct tool *t)
-{
-    const struct flag_value *sets = flag_list(&t->flags, "set");
-
-    for (int i = 0; i < sets->n; i++)
-        if (slice_starts_with(SLICE(sets->list[i]), "bucket.url"))
-            return true;
-    return flag_given(&t->flags, "bucket") || flag_given(&t->flags, "config");
-}
-
 /* Such a command changes nothing, so it also succeeds if the bucket can't be read. */
 static bool means_finished_restore(struct tool *t, const struct restore_begun *begun)
 {
@@ -182,7 +173,7 @@ static bool open_source(struct restore_command *c, const struct restore_begun *b
     struct tool *t = c->t;
     const bool is_whole = !flag_given(&t->flags, "topic");
 
-    if (!names_bucket(t) && begun->bucket_url[0])
+    if (!backup_flags_name_bucket(t) && begun->bucket_url[0])
         flag_set_default(&t->flags, "bucket", begun->bucket_url);
     if (begun->source_id || (!is_whole && begun->bucket_url[0]))
         flag_set_default(&t->flags, "cluster-id", begun->source_id ? begun->source_id : begun->target_id);
@@ -408,7 +399,7 @@ static bool run_restore(struct restore_command *c, const struct restore_options 
     c->restore = restore_new(options);
     if (check_restore(c, restore_find_begun(c->restore, &begun))) {
         c->may_yield &= !begun.source_id;
-        if (means_finished_restore(t, &begun) && !names_bucket(t) && !begun.bucket_url[0])
+        if (means_finished_restore(t, &begun) && !backup_flags_name_bucket(t) && !begun.bucket_url[0])
             print_finished(t, begun.source_id, &begun.point, NULL);
         else if (open_source(c, &begun) && find_point(c, &begun))
             has_yielded = plan_and_run(c, &begun);

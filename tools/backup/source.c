@@ -58,6 +58,16 @@ bool backup_add_source_settings(struct tool *t, struct backup_settings *to)
     return true;
 }
 
+bool backup_flags_name_bucket(struct tool *t)
+{
+    const struct flag_value *sets = flag_list(&t->flags, "set");
+
+    for (int i = 0; i < sets->n; i++)
+        if (slice_starts_with(SLICE(sets->list[i]), "bucket.url"))
+            return true;
+    return flag_given(&t->flags, "bucket") || flag_given(&t->flags, "config");
+}
+
 struct config *backup_load_settings(struct tool *t, const struct backup_settings *settings)
 {
     /* With `data`, the presets of a single node make the settings complete. */

@@ -10,8 +10,9 @@
 #define PACKAGED_SETTINGS "/etc/weir/server.properties"
 
 /* clang-format off */
-#define FLAGS_BUCKET                                                                                           \
-    {"bucket", 0, FLAG_TEXT, "URL", NULL, NULL, "s3://BUCKET/PREFIX or file:///PATH; by default bucket.url of --config"}, \
+/* `default_text` says which bucket the command uses without --bucket. */
+#define FLAGS_BUCKET(default_text)                                                                             \
+    {"bucket", 0, FLAG_TEXT, "URL", NULL, NULL, "s3://BUCKET/PREFIX or file:///PATH; by default " default_text}, \
     {"config", 0, FLAG_TEXT, "FILE", NULL, NULL, "a file with the bucket.* settings; by default " PACKAGED_SETTINGS}, \
     {"set", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "a setting, such as bucket.endpoint; AWS_* in the environment works too"}, \
     {"cluster-id", 0, FLAG_TEXT, "ID", NULL, NULL, "the cluster that has written the objects, if the bucket has several"}
@@ -29,6 +30,8 @@ struct backup_settings {
 bool backup_add_settings(struct tool *t, const char *path, const char *flag, struct backup_settings *to);
 /* Adds to `to` the bucket's settings that the flags --bucket, --config and --set give. */
 bool backup_add_source_settings(struct tool *t, struct backup_settings *to);
+/* True if the command line has --bucket, --config or --set bucket.url. */
+bool backup_flags_name_bucket(struct tool *t);
 struct config *backup_load_settings(struct tool *t, const struct backup_settings *settings);
 /* Like bucket_open(), but requests keep waiting for minutes while the S3 server is overloaded or restarts,
  * and the command tells the user so. */

@@ -45,6 +45,14 @@ static const char *broker_setting(struct tool *t,
     return config_row(id)->preset ?: "";
 }
 
+const char *backup_ask_cluster_for_url(struct tool *t)
+{
+    const struct DescribeConfigsResponse_DescribeConfigsResult *broker =
+        describe_broker(&(struct backup_target){.t = t});
+
+    return broker ? broker_setting(t, broker, C_bucket_url) : NULL;
+}
+
 static void set(struct tool *t, struct backup_settings *to, enum config_id id, const char *value)
 {
     *vector_add(&t->arena, to) = arena_printf(&t->arena, "%s=%s", config_row(id)->name, value);

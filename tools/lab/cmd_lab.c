@@ -15,7 +15,7 @@
 const struct flag flags_lab_start[] = {
     {"nodes", 0, FLAG_NUMBER, "N", "3", NULL, "the number of brokers of a new cluster"},
     {"controllers", 0, FLAG_NUMBER, "N", "0", NULL, "the number of separate controllers of a new cluster; with 0, the first three brokers are the controllers too"},
-    {"port", 0, FLAG_NUMBER, "PORT", "9092", NULL, "the port of node 1 in a new cluster; each node uses two ports; 0: any free ports"},
+    {"port", 0, FLAG_NUMBER, "PORT", "9092", NULL, "the port of node 1 in a new cluster; each node uses two ports; 0: any free ports. With 9092, the schema registries begin at 8081 if those ports are free; otherwise they take any free ports, and the command prints the first"},
     {"status-port", 0, FLAG_NUMBER, "PORT", NULL, NULL, "the port of node 1's status page in a new cluster; the other nodes take the next ones; the default is 9404, and moves with --port"},
     {"set", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "a setting for all nodes of a new cluster"},
     {"secure", 0, FLAG_BOOL, NULL, NULL, NULL, "a new cluster lets in only clients that log in over TLS, as with `weir server --secure`"},

@@ -455,6 +455,9 @@ static enum err validate_append(struct log *log, const struct log_append *a, str
         b.transaction_version = a->transaction_version;
         err = producers_check(&log->producers, &b,
                               a->origin == LOG_FROM_CLIENT ? FROM_CLIENT : FROM_COORDINATOR, past);
+        if (err == E_OUT_OF_ORDER_SEQUENCE_NUMBER && a->earlier_producers &&
+            producers_check(a->earlier_producers, &b, FROM_CLIENT, past) == E_DUPLICATE_SEQUENCE_NUMBER)
+            err = E_DUPLICATE_SEQUENCE_NUMBER;
         if (!err && b.transactional && a->origin == LOG_FROM_CLIENT)
             err = check_open_transaction_limit(log, &b);
     }

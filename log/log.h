@@ -225,6 +225,9 @@ struct log_append {
      * has no such field. For a client's transactional batch: 2 if the producer gets a new epoch for each
      * transaction (KIP-890). producers_check() has the rules. */
     int8_t transaction_version;
+    /* An earlier state of some of the log's producers, or NULL. A retry of a batch that this state remembers
+     * counts as a duplicate too, although five later batches have followed. */
+    const struct producers *earlier_producers;
     /* log_append() sets the fields from here on. */
     int64_t base_offset;
     int64_t last_offset;

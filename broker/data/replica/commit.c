@@ -82,6 +82,49 @@ static bool may_overtake_first_batch(struct partition *p, const struct log_appen
            v.producer_id >= 0 && v.base_sequence > 0 && !producers_get(log_producers(p->log), v.producer_id);
 }
 
+static void forget_inherited_producers(struct partitions *ps, struct partition *p)
+{
+    if (!p->commit.inherited)
+        return;
+    producers_drop(p->commit.inherited);
+    heap_free(ps->heap, p->commit.inherited);
+    p->commit.inherited = NULL;
+}
+
+void partition_reset_inherited_producers(struct partitions *ps, struct partition *p)
+{
+    forget_inherited_producers(ps, p);
+    p->commit.inherited_until_ms = partitions_now_ms(ps) + PRODUCER_RETRY_MS;
+}
+
+/* A log remembers a producer's last five batches, because no more are in flight on one connection. But Java's
+ * producer goes on writing to a new leader while it still waits for an old leader that is silent. Its retry
+ * then comes 30 s and many batches later. Kafka refuses that retry until the producer reports the stored
+ * batch as failed. So a new leader keeps a copy of the five batches that it has inherited. */
+static void keep_inherited_producer(struct partitions *ps, struct partition *p, const struct log_append *a)
+{
+    const struct producers *all = log_producers(p->log);
+    const struct producer *known;
+    struct batch_view v;
+
+    if (partitions_now_ms(ps) >= p->commit.inherited_until_ms) {
+        forget_inherited_producers(ps, p);
+        return;
+    }
+    if (batch_head(a->bytes, &v) || v.producer_id < 0 || !(known = producers_get(all, v.producer_id)) ||
+        known->n == 0 || producer_last_offset(known) >= p->rep.epoch_start)
+        return;
+    if (!p->commit.inherited) {
+        p->commit.inherited = heap_alloc(ps->heap, sizeof(*p->commit.inherited));
+        producers_init(p->commit.inherited, ps->heap, all->seed);
+    }
+    struct producer copy = *known;
+
+    copy.txn_first = -1; /* only the log's own table tracks open transactions */
+    if (!producers_get(p->commit.inherited, copy.id))
+        producers_put(p->commit.inherited, &copy);
+}
+
 enum err partition_append(struct partitions *ps, struct partition *p, struct log_append *a)
 {
     enum err err = partition_check_prepared(ps, p);
@@ -94,6 +137,10 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
         err = E_NOT_ENOUGH_REPLICAS;
     if (!err && may_overtake_first_batch(p, a))
         err = E_OUT_OF_ORDER_SEQUENCE_NUMBER;
+    if (!err && a->origin == LOG_FROM_CLIENT) {
+        keep_inherited_producer(ps, p, a);
+        a->earlier_producers = p->commit.inherited;
+    }
     a->leader_epoch = p->rep.leader_epoch;
     if (!err)
         err = log_append(p->log, a);

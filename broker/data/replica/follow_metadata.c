@@ -115,6 +115,8 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
     if (replication_apply_state(&p->rep, ps->heap, &s, partitions_now_ms(ps))) {
         if (led && p->rep.role != ROLE_LEADER)
             waits_end(p, E_NOT_LEADER_OR_FOLLOWER);
+        if (led != (p->rep.role == ROLE_LEADER))
+            partition_reset_inherited_producers(ps, p);
         transaction_gate_end(p, E_NOT_LEADER_OR_FOLLOWER); /* another leader may have written the marker */
         watchers_wake_all(p);                              /* waiting fetches look at the new epoch */
         fetchers_update(ps->fetchers, p);

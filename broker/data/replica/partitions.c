@@ -134,6 +134,7 @@ void partition_unload(struct partitions *ps, struct partition *p, enum err err)
     repair_forget(ps, p);
     local_tier_forget(p);
     ASSERT(!p->damaged && !p->following.stream && !p->following.job);
+    partition_reset_inherited_producers(ps, p);
     followed_epoch_drop(p);
     replication_drop(&p->rep, ps->heap);
     heap_free(ps->heap, p);

@@ -247,3 +247,41 @@ TEST(retries, a_second_batch_does_not_overtake_the_first)
     CHECK_EQ(send_batch(&w, 1).base_offset, 0);
     three_nodes_drop(&w.nodes);
 }
+
+static void fail_over_and_write_on(struct world *w)
+{
+    begin(w);
+    fail_over_to_restarted_follower(w);
+    for (int i = IN_FLIGHT; i < 4 * IN_FLIGHT; i++)
+        CHECK_EQ(send_batch(w, i).base_offset, i);
+}
+
+/* A producer may retry its old leader's batches after it has sent many more to the new leader. */
+TEST(retries, of_inherited_batches_are_recognized_after_later_batches)
+{
+    struct world w;
+
+    fail_over_and_write_on(&w);
+    for (int i = 0; i < IN_FLIGHT; i++) {
+        const struct ProduceResponse_PartitionProduceResponse again = send_batch(&w, i);
+
+        CHECK_OK(err_of_wire(again.error_code));
+        CHECK_EQ(again.base_offset, i);
+    }
+    CHECK_EQ(send_batch(&w, 4 * IN_FLIGHT).base_offset, 4 * IN_FLIGHT);
+    three_nodes_drop(&w.nodes);
+}
+
+/* A client that uses its sequences again for other records must get no acknowledgement. So any other old batch
+ * is refused as in Kafka, and so is an inherited batch once no producer would still retry it. */
+TEST(retries, of_other_old_batches_are_refused)
+{
+    struct world w;
+
+    fail_over_and_write_on(&w);
+    CHECK(send_batch(&w, IN_FLIGHT).error_code != 0);
+    for (int minute = 0; minute < 5; minute++)
+        three_nodes_run(&w.nodes, 60000);
+    CHECK(send_batch(&w, 0).error_code != 0);
+    three_nodes_drop(&w.nodes);
+}

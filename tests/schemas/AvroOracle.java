@@ -61,8 +61,12 @@ public class AvroOracle {
             encoder.flush();
             response.put("result", HexFormat.of().formatHex(out.toByteArray()));
         } else if (op.equals("decode")) {
-            var decoder = DecoderFactory.get().binaryDecoder(HexFormat.of().parseHex(request.get("hex").asText()), null);
+            // Avro refuses an array if the rest of the input is too short for it. But Avro takes the size of an item from the reader's
+            // schema, and so refuses small ints that are read as doubles. Padding behind a valid record gets past that check.
+            int padding = request.path("padding").asInt(0);
+            var decoder = DecoderFactory.get().binaryDecoder(HexFormat.of().parseHex(request.get("hex").asText() + "00".repeat(padding)), null);
             response.put("result", plain(new GenericDatumReader<>(writer, schema, LOGICAL).read(null, decoder)));
+            decoder.skipFixed(padding);
             if (!decoder.isEnd())
                 return;
         } else if (!SchemaCompatibility.checkReaderWriterCompatibility(schema, writer).getType().name().equals("COMPATIBLE")) {

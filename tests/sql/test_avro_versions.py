@@ -99,7 +99,7 @@ def test_old_records_are_read_as_java_reads_them(seed):
     pairs = [(old, versions.evolve(old, False)) for old in (versions.record() for _ in range(PAIRS))]
     written = java([{"op": "generate", "schema": source(schema)} for old, new in pairs for schema in [old] * RECORDS + [new]])
     asked = [{"op": "decode", "schema": source(new), "writer": source(schema)} for old, new in pairs for schema in [old] * RECORDS + [new]]
-    read = java([request | {"hex": data.result} for request, data in zip(asked, written, strict=True)])
+    read = java([request | {"hex": data.result, "padding": 4096} for request, data in zip(asked, written, strict=True)])
     assert [response.why for response in read if not response.ok] == []
     for i, (old, new) in enumerate(pairs):
         own = slice(i * (RECORDS + 1), (i + 1) * (RECORDS + 1))

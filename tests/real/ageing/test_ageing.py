@@ -104,6 +104,5 @@ def test_a_cluster_levels_off_while_tenants_come_and_go(tmp_path, capsys):
                     print(f"\n{number + 1} tenants have come. Each column is 5 minutes.", figures.table((number + 1) // TENANTS_IN_COLUMN),
                           f"Failures: {failures(lives)}", sep="\n", flush=True)
     assert not failures(lives)
-    cluster.command("status")
     cluster.stop()
     assert not figures.growing()

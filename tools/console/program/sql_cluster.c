@@ -293,13 +293,26 @@ bool sql_cluster_list_topics(struct sql_cluster *c, struct arena *a, struct sql_
     return true;
 }
 
+/* librdkafka keeps about 2.5 KB for each topic that it was ever asked about by name. A server runs for a year,
+ * so it asks through weir's own client, and through librdkafka only if that fails. */
+static bool count_for_server(struct sql_cluster *c, const char *topic, int32_t *partitions)
+{
+    const struct rd_kafka_metadata *m;
+
+    if (c->brokers.len == 0 && !rd_kafka_metadata(c->console->rk, false, NULL, &m, FIRST_ATTEMPT_MS)) {
+        note_brokers(c, m);
+        rd_kafka_metadata_destroy(m);
+    }
+    return sql_own_client_count_partitions(c, topic, partitions);
+}
+
 bool sql_cluster_count_partitions(struct sql_cluster *c, const char *topic, int32_t *partitions,
                                   struct sql_error *e)
 {
     struct sql_error failure;
 
     *partitions = 0;
-    if (!topic_name_ok(SLICE(topic)))
+    if (!topic_name_ok(SLICE(topic)) || (c->is_fork && count_for_server(c, topic, partitions)))
         return true;
     const struct rd_kafka_metadata *m = fetch_metadata(c, topic, console_now_us(), &failure);
     if (!m) {

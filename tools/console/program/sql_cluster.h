@@ -67,6 +67,9 @@ int sql_attempt_ms(int64_t began_us);
 bool sql_should_retry(struct sql_cluster *c, int64_t began_us, struct sql_error *e);
 struct sql_idle_writers *sql_idle_writers_new(struct heap *heap);
 void sql_idle_writers_drop(struct sql_idle_writers *idle);
+/* Asks one of `c->brokers` for the number of the topic's partitions, once, through weir's own client. Returns
+ * false if that gives no clear answer. */
+bool sql_own_client_count_partitions(struct sql_cluster *c, const char *topic, int32_t *partitions);
 void sql_close_group_client(struct sql_cluster *c);
 bool sql_is_denial(rd_kafka_resp_err_t err);
 /* Returns true if the error says that a partition or a topic is unknown. */

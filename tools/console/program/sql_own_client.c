@@ -114,6 +114,36 @@ static struct addresses list_addresses(const struct sql_cluster *c, struct arena
     return addresses;
 }
 
+/* ---- partitions ---- */
+
+bool sql_own_client_count_partitions(struct sql_cluster *c, const char *topic, int32_t *partitions)
+{
+    struct MetadataRequest_MetadataRequestTopic wanted = {.name = SLICE(topic)};
+    const struct MetadataRequest in = {.topics = {&wanted, 1}};
+    struct request r = {0};
+    struct arena a;
+    bool ok = false;
+
+    arena_init(&a, c->console->heap, SIZE_MAX);
+    client_call_init(&r.call, API_Metadata, client_any(), &in, &a);
+
+    const struct addresses addresses = list_addresses(c, &a);
+
+    if (addresses.n > 0 && send_request(c, &r, addresses.v[c->id_failures % addresses.n], console_now_us())) {
+        const struct MetadataResponse *m = r.call.out;
+
+        if (m && m->topics.n == 1 && m->brokers.n == addresses.n) { /* otherwise `brokers` needs an update */
+            const enum err err = err_of_wire(m->topics.v->error_code);
+
+            ok = !err || err == E_UNKNOWN_TOPIC_OR_PARTITION;
+            *partitions = m->topics.v->partitions.n;
+        }
+        c->id_failures += !m;
+    }
+    arena_drop(&a);
+    return ok;
+}
+
 /* ---- ids ---- */
 
 static struct sql_topic_id read_id(const struct MetadataResponse_MetadataResponseTopic *t)

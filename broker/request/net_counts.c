@@ -30,6 +30,9 @@ struct api_counts *net_counts_api(struct net_counts *c, int16_t key, enum fetch_
     uint8_t *at = api_slot(c, key, origin);
 
     if (*at == 0) {
+        /* A row has 1 KB, and each loop has its own rows. Doubling the vector would waste 30 KB on each. */
+        c->apis.capacity = c->apis.n + 1;
+        c->apis.v = heap_resize(c->heap, c->apis.v, (size_t)c->apis.capacity * sizeof(*c->apis.v));
         *vector_add(c->heap, &c->apis) = (struct api_counts){.key = key, .origin = origin};
         *at = (uint8_t)c->apis.n;
     }

@@ -80,7 +80,7 @@ def troubled(tmp_path_factory):
         clients.create_topic(cluster, topic, 1)
         troubles.fill(cluster, topic, 1, records)
     clients.create_topic(cluster, "skewed", 2)
-    troubles.fill(cluster, "skewed", 1, 2000)
+    troubles.fill(cluster, "skewed", 1, 2000, age_ms=troubles.MINUTE_MS)  # the first view of the page has only the five groups that lag most
     clients.consumer(cluster, {"group.id": "ret"}).commit(offsets=[TopicPartition("short", 0, 0)], asynchronous=False)
     cluster.weir("configs", "--alter", "--topic", "short", "--add-config", "retention.ms=60000")
     with troubles.open_transaction(cluster, "payments"), troubles.four_troubles(cluster), troubles.running(

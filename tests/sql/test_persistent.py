@@ -127,7 +127,8 @@ def test_a_query_continues_with_a_restored_input_but_not_with_a_new_one(tmp_path
     """Both have a new id, and the same last record."""
     def count_until(n):
         process.start().wait_for_output("the topic totals")
-        process.wait_until("it has counted all orders", lambda: [row["n"] for row in query(node, "SELECT * FROM latest('totals')")] == [n])
+        # If the topic is still empty when the query infers its columns, the first row has no column n.
+        process.wait_until("it has counted all orders", lambda: [row.get("n") for row in query(node, "SELECT * FROM latest('totals')")] == [n])
         process.stop()
 
     bucket = FileBucket(tmp_path / "bucket")

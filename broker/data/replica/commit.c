@@ -97,6 +97,13 @@ void partition_reset_inherited_producers(struct partitions *ps, struct partition
     p->commit.inherited_until_ms = partitions_now_ms(ps) + PRODUCER_RETRY_MS;
 }
 
+bool partition_expire_inherited_producers(struct partitions *ps, struct partition *p)
+{
+    if (partitions_now_ms(ps) >= p->commit.inherited_until_ms)
+        forget_inherited_producers(ps, p);
+    return p->commit.inherited != NULL;
+}
+
 /* A log remembers a producer's last five batches, because no more are in flight on one connection. But Java's
  * producer goes on writing to a new leader while it still waits for an old leader that is silent. Its retry
  * then comes 30 s and many batches later. Kafka refuses that retry until the producer reports the stored
@@ -107,16 +114,15 @@ static void keep_inherited_producer(struct partitions *ps, struct partition *p, 
     const struct producer *known;
     struct batch_view v;
 
-    if (partitions_now_ms(ps) >= p->commit.inherited_until_ms) {
-        forget_inherited_producers(ps, p);
+    if (partitions_now_ms(ps) >= p->commit.inherited_until_ms)
         return;
-    }
     if (batch_head(a->bytes, &v) || v.producer_id < 0 || !(known = producers_get(all, v.producer_id)) ||
         known->n == 0 || producer_last_offset(known) >= p->rep.epoch_start)
         return;
     if (!p->commit.inherited) {
         p->commit.inherited = heap_alloc(ps->heap, sizeof(*p->commit.inherited));
         producers_init(p->commit.inherited, ps->heap, all->seed);
+        isr_start_lag_timer(ps); /* which frees the table */
     }
     struct producer copy = *known;
 

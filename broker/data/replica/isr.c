@@ -169,6 +169,7 @@ static void check_lagging_followers(struct timer *t)
             partition_apply_metadata(ps, p);
             leads |= p->has_tried_cut;
         }
+        leads |= partition_expire_inherited_producers(ps, p);
         if (p->rep.role != ROLE_LEADER || p->rep.n == 0)
             continue;
         leads = true;

@@ -21,7 +21,8 @@ struct partition_commit {
     int32_t produce_epoch; /* the leader epoch at the last Produce request */
     int64_t gaps_retriable_until_ms;
     /* The producers as they were when this broker began to lead; only those that have written since. NULL if
-     * there are none. The first append after `inherited_until_ms` frees the table. */
+     * there are none. The table is never larger than the log's own table was then, and a timer frees it
+     * soon after `inherited_until_ms`. */
     struct producers *inherited;
     int64_t inherited_until_ms;
 };
@@ -279,6 +280,8 @@ void followed_epoch_check_leader(struct partitions *ps, struct partition *p);
 /* Restarts the time for which a leader recognizes the retries of its predecessor's batches. Call it when this
  * broker begins or ceases to lead, and before the partition is unloaded. */
 void partition_reset_inherited_producers(struct partitions *ps, struct partition *p);
+/* Frees the copy of the predecessor's batches if its time is over. Returns true if a copy remains. */
+bool partition_expire_inherited_producers(struct partitions *ps, struct partition *p);
 /* Deletes the records before `offset` from this broker's log, but not from tiered storage. Only a client's
  * request may delete tiered records; another replica's start offset may not. */
 enum err partition_delete_local_records(struct partition *p, int64_t offset);

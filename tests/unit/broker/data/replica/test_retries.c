@@ -280,7 +280,7 @@ TEST(retries, of_other_old_batches_are_refused)
 
     fail_over_and_write_on(&w);
     CHECK(send_batch(&w, IN_FLIGHT).error_code != 0);
-    for (int minute = 0; minute < 5; minute++)
+    for (int minute = 0; minute < 6; minute++) /* without an append: the copy must expire by itself */
         three_nodes_run(&w.nodes, 60000);
     CHECK(send_batch(&w, 0).error_code != 0);
     three_nodes_drop(&w.nodes);

@@ -175,12 +175,13 @@ static bool find_unknown_partition(struct client_add *a)
     return false;
 }
 
-/* A client that may not write a topic gets its refusal at once, so the delay doesn't tell what exists. */
+/* A client that lacks a right gets its refusal at once, so the delay doesn't tell what exists. */
 static bool should_wait_for_metadata(struct client_add *a)
 {
     bool has_known_topic = false;
 
-    if (!find_unknown_partition(a))
+    if (!find_unknown_partition(a) ||
+        !may(a->request, OP_WRITE, RES_TRANSACTIONAL_ID, a->one->transactional_id))
         return false;
     for (int32_t i = 0; i < a->one->topics.n; i++) {
         const struct slice name = a->one->topics.v[i].name;

@@ -1,8 +1,11 @@
 /* A partition accepts transactional records only after the coordinator has confirmed that the partition is in the transaction. */
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/replica/transaction_gate.h"
+#include "broker/node/node.h"
+#include "broker/security/authorize.h"
 #include "broker/services/transaction/transaction_check.h"
 #include "proto/schema/AddPartitionsToTxn.h"
+#include "proto/schema/CreateAcls.h"
 #include "proto/schema/CreateTopics.h"
 #include "proto/schema/DeleteTopics.h"
 #include "proto/schema/EndTxn.h"
@@ -121,6 +124,29 @@ TEST(verification, a_topic_that_does_not_appear_is_refused)
     CHECK_EQ(add_error_of_topic(out, 1), err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
     add_with_new_topic(w, p); /* a node that stops during the wait leaks nothing */
     node_run(w, 10);
+    node_world_drop(w);
+}
+
+/* A client that may not use its transactional id is refused without that wait. */
+TEST(verification, a_client_without_the_right_does_not_wait_for_a_topic)
+{
+    static const struct authorizer open_without_acls = {.allow_everyone = true};
+    struct node_world *w = single_node(1, NULL);
+    const struct txn_producer p = producer_new(w);
+    struct CreateAclsRequest *in = node_in(w, 0, API_CreateAcls);
+    struct CreateAclsRequest_AclCreation acl = {.resource_type = RES_TRANSACTIONAL_ID,
+                                                .resource_name = SLICE("x"),
+                                                .resource_pattern_type = ACL_LITERAL,
+                                                .principal = SLICE("User:other"),
+                                                .host = SLICE("*"),
+                                                .operation = OP_WRITE,
+                                                .permission_type = ACL_ALLOW};
+
+    w->whole->node->authorizer = &open_without_acls;
+    *in = (struct CreateAclsRequest){.creations = {&acl, 1}};
+    (void)node_request(w, 0, 3, in);
+    add_with_new_topic(w, p);
+    CHECK_EQ(add_error_of_topic(node_wait(w, 1, 100), 0), err_wire(E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED));
     node_world_drop(w);
 }
 

@@ -232,7 +232,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Consumer group {{ $labels.group }} falls further behind, and has {{ $value }} records to read"
-          action: "Start or add consumers, up to the number of partitions, or find out why they are slow; delete a group that nobody uses."
+          action: "Start or add consumers, up to the number of partitions, or find out why they are slow; delete a group that nobody uses. More consumers don't help if most of the lag lies in one partition."
 
       - alert: WeirGroupKeepsRebalancing
         expr: max by (group) (weir_group_keeps_rebalancing) == 1

@@ -42,7 +42,7 @@ static void begin(struct world *w)
 {
     const char *const settings[] = {"log.message.timestamp.type=LogAppendTime", "min.insync.replicas=1",
                                     "log.flush.offset.checkpoint.interval.ms=300",
-                                    "log.cleaner.backoff.ms=500"};
+                                    "log.cleaner.backoff.ms=500", "auto.leader.rebalance.enable=false"};
 
     *w = (struct world){0};
     three_nodes_init_with(&w->nodes, 1, settings, sizeof(settings) / sizeof(*settings));
@@ -272,6 +272,14 @@ TEST(retries, of_inherited_batches_are_recognized_after_later_batches)
     three_nodes_drop(&w.nodes);
 }
 
+/* The error is retriable until the followers have confirmed that this node still leads. */
+static bool is_refused_as_gap(struct world *w, int32_t sequence)
+{
+    const enum err err = err_of_wire(send_batch(w, sequence).error_code);
+
+    return err == E_OUT_OF_ORDER_SEQUENCE_NUMBER || err == E_NOT_ENOUGH_REPLICAS;
+}
+
 /* A client that uses its sequences again for other records must get no acknowledgement. So any other old batch
  * is refused as in Kafka, and so is an inherited batch once no producer would still retry it. */
 TEST(retries, of_other_old_batches_are_refused)
@@ -279,9 +287,9 @@ TEST(retries, of_other_old_batches_are_refused)
     struct world w;
 
     fail_over_and_write_on(&w);
-    CHECK(send_batch(&w, IN_FLIGHT).error_code != 0);
+    CHECK(is_refused_as_gap(&w, IN_FLIGHT));
     for (int minute = 0; minute < 6; minute++) /* without an append: the copy must expire by itself */
         three_nodes_run(&w.nodes, 60000);
-    CHECK(send_batch(&w, 0).error_code != 0);
+    CHECK(is_refused_as_gap(&w, 0));
     three_nodes_drop(&w.nodes);
 }

@@ -19,6 +19,8 @@ TIERED = {"remote.storage.enable": "true", "local.retention.bytes": "1", "segmen
 SCHEMAS = {"orders-value": ("AVRO", '{"type":"record","name":"Order","fields":[{"name":"customer","type":"string"}]}'),
            "prices-value": ("PROTOBUF", 'syntax = "proto3"; message Price { int64 cents = 1; }'),
            "deleted-value": ("JSON", '{"type":"object"}')}
+CONTRACT = {"metadata": {"properties": {"owner": "billing"}},
+            "ruleSet": {"domainRules": [{"name": "short", "kind": "CONDITION", "mode": "WRITE", "type": "CEL", "disabled": False}]}}
 QUERIES = """
 CREATE STREAM placed WITH (KAFKA_TOPIC = 'orders', VALUE_FORMAT = 'AVRO');
 CREATE TABLE totals WITH (VALUE_FORMAT = 'JSON') AS SELECT customer, COUNT(*) AS n FROM placed GROUP BY customer;
@@ -30,19 +32,25 @@ def new_node(directory, bucket):
 
 
 def order_and_count(node, expected_count):
-    """Writes one more order, and runs a server until the query of the catalog has counted it."""
+    """Writes one more order, and runs a server until the query of the catalog has counted it. The pull query leaves a copy on disk."""
     node.weir("produce --topic orders", input='{"customer":"shop"}\n')
     server = Server(node.dir / "sql", node)
     server.wait_until("it has counted the order", lambda: query(node, "SELECT n FROM totals") == [{"N": expected_count}])
+    server.wait_until("a pull query sees that count",
+                      lambda: Caller(server).rows_of_copy("SELECT n FROM totals WHERE customer = 'shop';") == [[expected_count]])
     server.stop()
 
 
+def history_of_changes(node):
+    return node.weir("events --kind change --since 2027-01-01T00:00 --json").stdout.splitlines()
+
+
 def observe(node):
+    """An older release's archive lacks what that release didn't have, such as `guids`."""
     registry = Registry(node.registry)
     until("the registry has loaded its schemas", lambda: registry.code(path="/subjects") == 200)
     seen = {path: registry.get(path)[1] for path in ("/subjects", "/schemas?deleted=true", "/config/orders-value")}
-    for version in seen["/schemas?deleted=true"]:
-        version.pop("guid", None)  # 0.3.0 had none
+    seen["guids"] = [version.pop("guid") for version in seen["/schemas?deleted=true"]]
     seen["history"] = node.weir("consume --topic history --partition 0 --offset earliest --max-messages 5").stdout
     seen["orders"] = query(node, "SELECT * FROM placed")
     return seen
@@ -60,6 +68,7 @@ def fill(node):
     registry = Registry(node.registry)
     for subject, (kind, text) in SCHEMAS.items():
         registry.register(subject, {"schemaType": kind, "schema": text})
+    registry.register("ruled-value", {"schema": '"string"', **CONTRACT})
     assert registry.code("DELETE", "/subjects/deleted-value") == registry.code("PUT", "/config/orders-value", {"compatibility": "FULL"}) == 200
     clients.create_topic(node, "orders", config={"confluent.value.schema.validation": "true", "balancer.enable": "false"})
     server = Server(node.dir / "sql", node)
@@ -75,6 +84,7 @@ def write(scratch, content):
     node.settings.append("backup.interval.ms=2000")
     fill(node.start())
     (content / "seen.json").write_text(json.dumps(observe(node)))
+    (content / "events.txt").write_text("\n".join(history_of_changes(node)))
     await_point(bucket, SimpleNamespace(id=node.weir("cluster cluster-id").stdout.split()[-1]))
     node.stop()
     for name in "data", "sql/state":

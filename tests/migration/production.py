@@ -167,7 +167,7 @@ class Production:
         assert now == self.description, f"gone: {sorted(self.description - now)}\nnew: {sorted(now - self.description)}"
         assert self.cluster.weir("topics", "--list", user="stranger").stdout.split() == []
         refused = self.cluster.weir("topics", "--create", "--topic", "forbidden", user="stranger", code=1)
-        assert "uthoriz" in refused.stdout + refused.stderr, refused.stdout + refused.stderr
+        assert "TOPIC_AUTHORIZATION_FAILED" in refused.stdout + refused.stderr, refused.stdout + refused.stderr
         self.librdkafka.audit()
         self.java.end_open_transactions()
         self.java.wait_progress()

@@ -170,4 +170,5 @@ def test_kafka_takes_a_producers_last_row_from_a_snapshot(tmp_path):
     target.start()
     until("Kafka recognizes the last batch", lambda: send(target, 4) == (0, 4))
     assert send(target, 3)[0] == KafkaError.OUT_OF_ORDER_SEQUENCE_NUMBER, "Kafka has scanned the log instead"
-    assert send(target, 5) == (0, 5)
+    assert [send(target, n) for n in range(5, 10)] == [(0, n) for n in range(5, 10)]
+    assert send(target, 4)[0] == KafkaError.OUT_OF_ORDER_SEQUENCE_NUMBER, "compatibility.md says that Kafka refuses so late a retry"

@@ -1,4 +1,6 @@
 """The tests notice each deliberate bug of canaries.def. tests/fuzz runs the rows with the scenario `fuzz`."""
+import re
+
 import pytest
 
 from harness import ROOT, VARIANT
@@ -16,6 +18,14 @@ def test_every_canary_still_fits_the_product():
     """Each deliberate bug in canaries.def replaces a source line that occurs exactly once in its file. Otherwise it couldn't be planted."""
     assert [c.name for c in CANARIES if (ROOT / c.file).read_text().split("\n").count(c.line) != 1] == []
     assert {c.scenario for c in CANARIES} <= {*SCENARIOS, "unit", "fuzz"}
+
+
+@pytest.mark.basic
+def test_every_canary_names_a_unit_test_that_exists():
+    """Otherwise only `make soak` would notice that a test was renamed."""
+    sources = "".join(path.read_text() for path in (ROOT / "tests/unit").rglob("test_*.c"))
+    names = "\n".join("/".join(found) for found in re.findall(r"(?m)^TEST\w*\((\w+),\s*(\w+)", sources))
+    assert [c.name for c in CANARIES if c.scenario == "unit" and "/".join(c.within.split("/")[:2]) not in names] == []
 
 
 @pytest.mark.soak

@@ -5,11 +5,11 @@ from types import SimpleNamespace
 
 from bucket.buckets import FileBucket, await_point
 from harness import clients
-from harness.node import Node
+from harness.node import Node, weir
 from harness.wait import LIMIT, until
 from schemas.connections import Client as Registry
 from sql.rest import Caller, Server
-from sql.support import query
+from sql.support import parse_rows, query
 
 ALLOW_TIERING = "features upgrade --feature weir.version=2 --yes"
 SETTINGS = ["log.retention.ms=-1", "offsets.retention.minutes=100000000", "offsets.topic.num.partitions=2",
@@ -36,8 +36,8 @@ def order_and_count(node, expected_count):
     node.weir("produce --topic orders", input='{"customer":"shop"}\n')
     server = Server(node.dir / "sql", node)
     server.wait_until("it has counted the order", lambda: query(node, "SELECT n FROM totals") == [{"N": expected_count}])
-    server.wait_until("a pull query sees that count",
-                      lambda: Caller(server).rows_of_copy("SELECT n FROM totals WHERE customer = 'shop';") == [[expected_count]])
+    pull = ["sql", "--json", "--server", server.url, "SELECT n FROM totals WHERE customer = 'shop'"]
+    server.wait_until("a pull query sees that count", lambda: parse_rows(weir(*pull).stdout) == [{"N": expected_count}])
     server.stop()
 
 

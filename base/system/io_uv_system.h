@@ -3,7 +3,7 @@
  * chooses the second.
  *
  * Both implementations also define these functions of base/io.h: io_populate_pages(), io_keep_free_memory(),
- * file_peek(), file_warm(), file_inspect() and file_drop_differing_cache(). */
+ * io_return_free_memory(), file_peek(), file_warm(), file_inspect() and file_drop_differing_cache(). */
 #pragma once
 #include "base/system/io_uv_internal.h"
 #include <signal.h>

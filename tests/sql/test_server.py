@@ -393,3 +393,14 @@ def test_statements_that_need_too_much_memory_together_are_ended(api, topic):
             "/query-stream", {"sql": f"SELECT * FROM {topic} WHERE {large} EMIT CHANGES;"}, "--no-buffer")).start().wait_for_output("{"))
     api.ksql(f"INSERT INTO {topic} VALUES ('later', 1);")
     small.wait_for_output("later")
+
+
+@pytest.mark.no_sanitizer
+def test_a_server_returns_the_memory_of_a_finished_query(broker, tmp_path):
+    """malloc would keep the peak of each thread that has read records."""
+    create_topic(broker, "large", [{"text": "x" * 200}] * 200_000)
+    server = Server(tmp_path, broker)
+    before = server.memory()
+    assert Caller(server).rows("SELECT COUNT(*) FROM large;") == [[200_000]]
+    until("the server has shrunk again", lambda: server.memory() < before + (4 << 20), state=lambda: (before, server.memory()))
+    server.stop()

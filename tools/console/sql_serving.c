@@ -20,7 +20,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-enum { TICK_MS = 100, RULES_MS = 1000 };
+enum { TICK_MS = 100, RULES_MS = 1000, RETURN_MEMORY_MS = 10000 };
 
 struct server {
     struct tool *tool;
@@ -151,12 +151,17 @@ static bool check_creator(void *server, const struct sql_definition *d, struct s
 static void watch_cluster(struct server *s, const struct sql_service *service)
 {
     struct sql_error logged = {0};
+    int64_t memory_due_ms = 0;
 
     for (int64_t due_ms = 0; sql_cluster_sleep_until(s->options->cluster, now_ms(s) + TICK_MS);) {
         const int64_t began_ms = now_ms(s);
         struct sql_error e = {0};
 
         s->routes.runs_queries = sql_service_is_healthy(service);
+        if (began_ms >= memory_due_ms) { /* or else each thread's arena would keep its peak for ever */
+            io_return_free_memory();
+            memory_due_ms = began_ms + RETURN_MEMORY_MS;
+        }
         if (began_ms < due_ms)
             continue;
         const bool ok = update_rights(s, &e);

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/futex.h>
-#include <malloc.h>
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <stdio.h>
@@ -108,7 +107,7 @@ int signals_wait(struct io *io, const sigset_t *set)
 
     ASSERT(n >= 0 || errno == EINTR);
     if (n == 0)
-        malloc_trim(0); /* see io_uv_malloc.c */
+        io_return_free_memory();
     if (n > 0 && v[0].revents)
         system_wakeup_clear(&io->all_stopped);
     if (n > 0 && v[1].revents && read(io->signal_fd, &info, sizeof(info)) == sizeof(info))

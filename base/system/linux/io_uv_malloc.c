@@ -44,6 +44,11 @@ void io_keep_free_memory(void)
     mallopt(M_TRIM_THRESHOLD, -1);
 }
 
+void io_return_free_memory(void)
+{
+    malloc_trim(0);
+}
+
 /* The settings apply to all threads. If two threads meet here, one of them may have to wait for its next turn. */
 void trim_arena(void)
 {

@@ -423,6 +423,10 @@ void io_keep_free_memory(void)
 {
 }
 
+void io_return_free_memory(void)
+{
+}
+
 void io_populate_pages(void *p, size_t len)
 {
 }

@@ -1,4 +1,5 @@
 #include "broker/events/events.h"
+#include "base/check.h"
 #include "base/pool.h"
 #include "base/text/text.h"
 #include "base/trace.h"
@@ -209,12 +210,14 @@ static const char *kind_of_line(enum trace_id id)
 static void on_log_line(struct trace_listener *listener, enum trace_id id, const char *text)
 {
     struct events *all = container_of(listener, struct events, listener);
+    const char *kind = kind_of_line(id);
     struct arena a;
 
+    ASSERT(kind); /* the listener wants no other lines */
     arena_init(&a, all->node->heap, SIZE_MAX);
     const struct event_topics topics = event_topics_of_text(SLICE(text), &a);
     events_add_about(all,
-                     &(struct event){.kind = kind_of_line(id),
+                     &(struct event){.kind = kind,
                                      .is_warning = trace_level_of(id) <= TRACE_WARN,
                                      .text = text,
                                      .series = event_key(0, SLICE(trace_name(id)))},

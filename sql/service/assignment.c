@@ -61,6 +61,7 @@ static void assign_by_hash(struct plan *p)
             if (s->load < share + (extras > 0) &&
                 (!best || prefers(p->placements[i].query, s->server, best->server)))
                 best = s;
+        ASSERT(best); /* the shares and the extras add up to the number of queries */
         place_query(p, i, best);
         extras -= best->load > share;
     }

@@ -20,5 +20,7 @@ struct sockaddr *written_address(struct sockaddr *address);
 void *unknown_element(const struct list *head);
 #undef list_first
 #undef list_last
+#undef list_each
 #define list_first(head, type, member) ((type *)unknown_element(head))
 #define list_last(head, type, member)  ((type *)unknown_element(head))
+#define list_each(it, head)            for (struct list *it = unknown_element(head); it != (head); it = it->next)

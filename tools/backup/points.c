@@ -63,7 +63,7 @@ bool backup_list_points(struct backup_source *s, struct folder_points *out)
 /* Returns the index of the newest complete point up to `at`. -1: there is none, or an error was reported. */
 static int find_complete(struct backup_source *s, const struct point_ids *points, int at)
 {
-    struct place place;
+    struct place place = {0};
 
     for (; at >= 0 && read_place(s, &points->v[at], &place);
          at = find_older(points, at, place.complete_below))

@@ -206,7 +206,7 @@ void scram_users_describe(struct tool *t, const char *user)
     if (out && out->error_code)
         tool_fail(t, "the SCRAM credentials can't be read: %s",
                   tool_error_text(t, out->error_code, out->error_message));
-    if (t->ended)
+    if (!out || t->ended)
         return;
     rows_begin(&t->rows, NULL, NULL);
     for (int i = 0; i < out->results.n; i++)

@@ -498,7 +498,10 @@ static void continue_examination(struct strays *all)
     x->known.is_read = files->is_read;
     x->known.has_topic_id = !uuid_is_zero(files->topic_id);
     x->known.end = files->end;
-    switch ((step = stray_decide(&x->known)).action) {
+    step = stray_decide(&x->known);
+    /* stray_decide() keeps the files of a partition that the metadata doesn't know, and asks nobody. */
+    ASSERT(ip || (step.action != STRAY_ASK_EPOCH_END && step.action != STRAY_ASK_REPLICA));
+    switch (step.action) {
     case STRAY_READ:
         start_job(all, read_files, on_files_read);
         break;

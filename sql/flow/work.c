@@ -18,7 +18,7 @@ static const struct kind {
     enum { NO_JOIN, ANY_JOIN, STREAM_JOIN } join;
     bool has_row, has_cursor;
 } KINDS[SQL_JOB_KINDS] = {
-    [SQL_JOB_CLOCKS] = {sql_flow_step_clocks},
+    [SQL_JOB_CLOCKS] = {sql_flow_step_clocks, .join = NO_JOIN},
     [SQL_JOB_CLOSE_WINDOWS] = {sql_grouping_step_windows, .has_cursor = true},
     [SQL_JOB_EXPIRE_UNMATCHED] = {sql_join_step_unmatched, STREAM_JOIN, .has_cursor = true},
     [SQL_JOB_EXPIRE_ROWS] = {sql_join_step_old_rows, STREAM_JOIN, .has_cursor = true},
@@ -26,7 +26,7 @@ static const struct kind {
     [SQL_JOB_MATCH_STREAM] = {sql_join_step_stream, STREAM_JOIN, .has_row = true, .has_cursor = true},
     [SQL_JOB_MATCH_INDEX] = {sql_join_step_index, ANY_JOIN, .has_row = true, .has_cursor = true},
     [SQL_JOB_TABLE_FUNCTIONS] = {sql_flow_step_table_functions, .has_row = true},
-    [SQL_JOB_FILL_WINDOWS] = {sql_grouping_step_hops},
+    [SQL_JOB_FILL_WINDOWS] = {sql_grouping_step_hops, .join = NO_JOIN},
 };
 
 /* ---- running ---- */

@@ -82,7 +82,8 @@ static const struct response_row {
 static void check_response(const struct response_row *row, size_t piece)
 {
     struct heap *heap = heap_new(true);
-    struct recorder recorder = {.output = {on_begin, on_row, on_end, NULL, on_notice}, .text.heap = heap};
+    struct recorder recorder = {.output = {on_begin, on_row, on_end, NULL, on_notice, .hint = NULL},
+                                .text.heap = heap};
     struct bytes body = {.heap = heap};
     struct arena arena;
     struct sql_error e = {0};

@@ -155,9 +155,10 @@ static void print_error(struct sql_output *o, const struct sql_error *e, struct 
 int sql_events_run(struct sql_shell *shell, struct slice text)
 {
     struct console *c = shell->console;
-    struct events events = {.output = {print_begin, print_row, print_end, print_progress, print_notice},
-                            .console = c,
-                            .text.heap = c->heap};
+    struct events events = {
+        .output = {print_begin, print_row, print_end, print_progress, print_notice, .hint = NULL},
+        .console = c,
+        .text.heap = c->heap};
     struct sql_error e;
 
     bool ok = sql_shell_execute(shell, text, &events.output, &e);

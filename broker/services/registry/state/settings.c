@@ -15,14 +15,14 @@ static const struct {
     [SETTING_ALIAS] = {"alias", A_TEXT, ""},
     [SETTING_ALIAS_FOR_DEKS] = {"aliasForDeks", A_TEXT, ""},
     [SETTING_VALIDATE_FIELDS] = {"validateFields", A_FLAG, "false"},
-    [SETTING_VALIDATE_NEW_SCHEMAS] = {"validateNewSchemas", A_FLAG},
+    [SETTING_VALIDATE_NEW_SCHEMAS] = {"validateNewSchemas", A_FLAG, NULL},
     [SETTING_VALIDATE_RULES] = {"validateRules", A_FLAG, "false"},
     [SETTING_POLICY] = {"compatibilityPolicy", A_TEXT, "STRICT"},
-    [SETTING_GROUP] = {"compatibilityGroup", A_TEXT},
-    [SETTING_DEFAULT_METADATA] = {"defaultMetadata", A_METADATA},
-    [SETTING_OVERRIDE_METADATA] = {"overrideMetadata", A_METADATA},
-    [SETTING_DEFAULT_RULES] = {"defaultRuleSet", A_RULE_SET},
-    [SETTING_OVERRIDE_RULES] = {"overrideRuleSet", A_RULE_SET},
+    [SETTING_GROUP] = {"compatibilityGroup", A_TEXT, NULL},
+    [SETTING_DEFAULT_METADATA] = {"defaultMetadata", A_METADATA, NULL},
+    [SETTING_OVERRIDE_METADATA] = {"overrideMetadata", A_METADATA, NULL},
+    [SETTING_DEFAULT_RULES] = {"defaultRuleSet", A_RULE_SET, NULL},
+    [SETTING_OVERRIDE_RULES] = {"overrideRuleSet", A_RULE_SET, NULL},
 };
 
 static bool is_unset(const struct doc *d)

@@ -179,7 +179,7 @@ static void write_large_snapshot(void)
         image_replay(w.image, &w.free_list,
                      &(struct meta_record){RECORD_CONFIG,
                                            .config = {CONFIG_GROUP, SLICE(arena_printf(&w.arena, "%d", i)),
-                                                      SLICE("x"), value}});
+                                                      SLICE("x"), .value = value}});
     }
     image_seal(w.image);
     CHECK(!bucket_snapshot_write(&w.call, stamp(), w.image, &w.arena, &parts) && parts.n == 2);

@@ -82,7 +82,7 @@ static void turn_backup_off(void)
 {
     settings.interval_ms = 0;
     REPLAY(.type = RECORD_CONFIG,
-           .config = {CONFIG_BROKER, SLICE(""), SLICE("backup.interval.ms"), SLICE("0")});
+           .config = {CONFIG_BROKER, SLICE(""), SLICE("backup.interval.ms"), .value = SLICE("0")});
 }
 
 static void set_tier(const struct object_ref *catalog, int64_t end)

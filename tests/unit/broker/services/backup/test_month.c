@@ -59,7 +59,7 @@ static void store(const char *name, struct slice content, int64_t size)
     const size_t name_bytes = strlen(name) + 1;
     struct object *o = malloc(sizeof(*o) + name_bytes + content.len);
 
-    remove_object(NULL, name);
+    (void)remove_object(NULL, name);
     o->size = size;
     memcpy(o->name, name, name_bytes);
     o->content = slice_copy_to(o->name + name_bytes, content);
@@ -207,9 +207,9 @@ static void *serve_copy(const struct BackupCopyRequest *in, struct arena *a)
 
 static void set_config(struct slice topic, const char *name, const char *value)
 {
-    image_replay(
-        w.image, &w.free_list,
-        &(struct meta_record){RECORD_CONFIG, .config = {CONFIG_TOPIC, topic, SLICE(name), SLICE(value)}});
+    image_replay(w.image, &w.free_list,
+                 &(struct meta_record){RECORD_CONFIG,
+                                       .config = {CONFIG_TOPIC, topic, SLICE(name), .value = SLICE(value)}});
 }
 
 static void create_topics(void)

@@ -82,11 +82,27 @@ struct ids view_held_brokers(const struct view *v)
                        : (struct ids){0};
 }
 
+bool view_is_moving(const struct view_partition *p)
+{
+    for (int i = 0; p && i < p->n; i++)
+        if (p->v[i].adding || p->v[i].removing)
+            return true;
+    return false;
+}
+
 int view_count_operator_moves(const struct view *v)
 {
     const int own = count_moves_in_progress(v->balancer);
 
     return v->moving > own ? v->moving - own : 0;
+}
+
+bool view_is_moved_by_balancer(const struct view *v, const struct view_partition *p)
+{
+    for (int i = count_moves_in_progress(v->balancer) - 1; i >= 0; i--)
+        if (view_partition(v, v->balancer->moves.v[i].topic, v->balancer->moves.v[i].partition) == p)
+            return true;
+    return false;
 }
 
 void view_undo_balancer_moves(struct view *v)

@@ -25,6 +25,10 @@ struct ids view_leaving_brokers(const struct view *v);
 struct ids view_held_brokers(const struct view *v);
 /* Counts the running reassignments that the balancer hasn't started. */
 int view_count_operator_moves(const struct view *v);
+/* Returns true if anybody is reassigning the partition `p`, which may be NULL. */
+bool view_is_moving(const struct view_partition *p);
+/* Returns true if the balancer's status lists a move of the partition `p` that is in progress. */
+bool view_is_moved_by_balancer(const struct view *v, const struct view_partition *p);
 /* Changes the view as if the balancer's running reassignments hadn't begun. This is for computing a plan that
  * replaces those reassignments. */
 void view_undo_balancer_moves(struct view *v);

@@ -301,9 +301,13 @@ static const struct client_call *moves_read(struct tool *t, struct client_route 
     moves_fill(t, v, call->out);
     for (int i = 0; i < v->n_partitions; i++) {
         const struct view_partition *after = view_partition(&later, before[i].topic, before[i].id);
+        struct view_partition *p = &v->partitions[i];
+        const bool was_listed = view_is_moving(p);
 
         if (after)
-            follow_change(t, v, &v->partitions[i], &before[i], after);
+            follow_change(t, v, p, &before[i], after);
+        /* A move that has ended no longer counts. The balancer's moves do, because its status still has them. */
+        v->moving -= was_listed && !view_is_moving(p) && !view_is_moved_by_balancer(v, p);
     }
     return call;
 }

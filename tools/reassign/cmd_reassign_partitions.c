@@ -347,14 +347,6 @@ static bool throttles_clear(struct tool *t, const struct view *v, const struct a
     return moves_unthrottle(t, v, target);
 }
 
-static bool is_moving(const struct view_partition *p)
-{
-    for (int i = 0; p && i < p->n; i++)
-        if (p->v[i].adding || p->v[i].removing)
-            return true;
-    return false;
-}
-
 /* p: NULL if there is no such partition. */
 static void print_reassignment_state(struct tool *t, const struct view_partition *p,
                                      const struct assignment *to)
@@ -368,11 +360,11 @@ static void print_reassignment_state(struct tool *t, const struct view_partition
     row_begin(r, NULL);
     row_text(r, "topic", to->topic);
     row_int(r, "partition", to->partition);
-    row_bool(r, "moving", is_moving(p));
+    row_bool(r, "moving", view_is_moving(p));
     row_bool(r, "completed", completed);
     row_label(r, "now", "%s", ids_text(&t->arena, now, p ? p->n : 0));
     row_label(r, "target", "%s", ids_text(&t->arena, to->replicas, to->n));
-    if (is_moving(p))
+    if (view_is_moving(p))
         row_print(r, "Reassignment of partition {topic}-{partition} is still in progress.\n");
     else if (completed)
         row_print(r, "Reassignment of partition {topic}-{partition} is completed.\n");
@@ -410,7 +402,7 @@ static void cancel_reassignment(struct tool *t)
         return;
     active.v = arena_alloc(&t->arena, ((size_t)target.n + 1) * sizeof(*active.v));
     for (int i = 0; i < target.n; i++)
-        if (is_moving(view_partition(&v, target.v[i].topic, target.v[i].partition)))
+        if (view_is_moving(view_partition(&v, target.v[i].topic, target.v[i].partition)))
             active.v[active.n++] = target.v[i];
     if (active.n && !moves_cancel(t, &active))
         return;

@@ -213,7 +213,7 @@ static void on_log_line(struct trace_listener *listener, enum trace_id id, const
     const char *kind = kind_of_line(id);
     struct arena a;
 
-    ASSERT(kind); /* the listener wants no other lines */
+    ASSERT(kind); /* listener.wants has only the log lines that have a kind */
     arena_init(&a, all->node->heap, SIZE_MAX);
     const struct event_topics topics = event_topics_of_text(SLICE(text), &a);
     events_add_about(all,

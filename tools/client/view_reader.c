@@ -306,7 +306,8 @@ static const struct client_call *moves_read(struct tool *t, struct client_route 
 
         if (after)
             follow_change(t, v, p, &before[i], after);
-        /* A move that has ended no longer counts. The balancer's moves do, because its status still has them. */
+        /* Don't count a move that has ended since the list was read. But keep counting such a move of the
+         * balancer: view_count_operator_moves() subtracts all moves that the balancer's status lists. */
         v->moving -= was_listed && !view_is_moving(p) && !view_is_moved_by_balancer(v, p);
     }
     return call;

@@ -158,7 +158,7 @@ static void watch_cluster(struct server *s, const struct sql_service *service)
         struct sql_error e = {0};
 
         s->routes.runs_queries = sql_service_is_healthy(service);
-        if (began_ms >= memory_due_ms) { /* or else each thread's arena would keep its peak for ever */
+        if (began_ms >= memory_due_ms) { /* otherwise malloc keeps the memory of finished queries */
             io_return_free_memory();
             memory_due_ms = began_ms + RETURN_MEMORY_MS;
         }

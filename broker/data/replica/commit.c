@@ -122,7 +122,7 @@ static void keep_inherited_producer(struct partitions *ps, struct partition *p, 
     if (!p->commit.inherited) {
         p->commit.inherited = heap_alloc(ps->heap, sizeof(*p->commit.inherited));
         producers_init(p->commit.inherited, ps->heap, all->seed);
-        isr_start_lag_timer(ps); /* which frees the table */
+        isr_start_lag_timer(ps); /* that timer also frees the copy when the copy expires */
     }
     struct producer copy = *known;
 

@@ -280,7 +280,8 @@ void followed_epoch_check_leader(struct partitions *ps, struct partition *p);
 /* Restarts the time for which a leader recognizes the retries of its predecessor's batches. Call it when this
  * broker begins or ceases to lead, and before the partition is unloaded. */
 void partition_reset_inherited_producers(struct partitions *ps, struct partition *p);
-/* Frees the copy of the predecessor's batches if its time is over. Returns true if a copy remains. */
+/* Frees the copy of the previous leader's batches once this broker has led for five minutes. Returns true if
+ * the partition still has such a copy. */
 bool partition_expire_inherited_producers(struct partitions *ps, struct partition *p);
 /* Deletes the records before `offset` from this broker's log, but not from tiered storage. Only a client's
  * request may delete tiered records; another replica's start offset may not. */

@@ -272,7 +272,8 @@ TEST(retries, of_inherited_batches_are_recognized_after_later_batches)
     three_nodes_drop(&w.nodes);
 }
 
-/* The error is retriable until the followers have confirmed that this node still leads. */
+/* A gap in the sequence gets NOT_ENOUGH_REPLICAS until the followers have confirmed that this node still leads,
+ * and OUT_OF_ORDER_SEQUENCE_NUMBER afterwards. */
 static bool is_refused_as_gap(struct world *w, int32_t sequence)
 {
     const enum err err = err_of_wire(send_batch(w, sequence).error_code);

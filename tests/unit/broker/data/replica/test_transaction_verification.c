@@ -127,7 +127,7 @@ TEST(verification, a_topic_that_does_not_appear_is_refused)
     node_world_drop(w);
 }
 
-/* A client that may not use its transactional id is refused without that wait. */
+/* A client that may not use its transactional id is refused at once, even if a topic is unknown. */
 TEST(verification, a_client_without_the_right_does_not_wait_for_a_topic)
 {
     static const struct authorizer open_without_acls = {.allow_everyone = true};

@@ -256,7 +256,7 @@ TEST(back_pressure, new_connections_wait_before_they_append)
 
     add_connections(w, 1);
     check_between(0, backlog_after(w, 1, 1), DIRTY_MAX);
-    (void)backlog_after(w, 1, 10);
+    (void)backlog_after(w, 1, 12); /* the time that the disk needs for all batches */
     CHECK(was_served_promptly(neighbour));
     for (int i = 1; i < w->n_producers; i++)
         CHECK_EQ(w->producers[i].bytes, LARGE);

@@ -129,17 +129,37 @@ void messages_send(struct messages *m, const struct raft_message *r)
     }
 }
 
-void messages_send_heartbeats(struct messages *m, uint64_t at, uint64_t least)
+static void send_heartbeat(struct messages *m, const struct voter *to, uint64_t at)
 {
     const struct core *c = m->core;
-    const Quorum__Message out =
-        MESSAGE_APPEND(.previous_index = (int64_t)at, .previous_epoch = core_position_after(c, at).epoch,
-                       .commit_index = (int64_t)(core_committed(c) < at ? core_committed(c) : at),
-                       .round = m->peers->round);
 
-    for (const struct voter *v = c->voters.now.v; v < c->voters.now.v + c->voters.now.n; v++)
-        if (v->server_id != c->server_id && core_match(c, v->server_id) >= least)
-            send_message(m, (struct envelope){v->node, v->server_id, core_epoch(c)}, out);
+    send_message(m, (struct envelope){to->node, to->server_id, core_epoch(c)},
+                 MESSAGE_APPEND(.previous_index = (int64_t)at,
+                                .previous_epoch = core_position_after(c, at).epoch,
+                                .commit_index = (int64_t)(core_committed(c) < at ? core_committed(c) : at),
+                                .round = m->peers->round));
+}
+
+void messages_send_heartbeats(struct messages *m, uint64_t at)
+{
+    const struct voters *voters = &m->core->voters.now;
+
+    for (int i = 0; i < voters->n; i++)
+        if (voters->v[i].server_id != m->core->server_id)
+            send_heartbeat(m, &voters->v[i], at);
+}
+
+void messages_send_commit(struct messages *m)
+{
+    const struct voters *voters = &m->core->voters.now;
+    const uint64_t committed = core_committed(m->core);
+
+    for (int i = 0; i < voters->n; i++) {
+        if (peers_awaits_commit(m->peers, i)) {
+            m->peers->v[i].commit_sent = committed;
+            send_heartbeat(m, &voters->v[i], committed);
+        }
+    }
 }
 
 void messages_send_empty_disk(struct messages *m, int32_t node, bool wants_response)

@@ -27,9 +27,11 @@ struct messages {
 bool message_send(const struct quorum_env *env, int32_t node, int32_t epoch, Quorum__Message out);
 /* Sends one of the messages that a step of the Raft core has produced (core_effects.messages). */
 void messages_send(struct messages *m, const struct raft_message *message);
-/* Sends an extra Raft heartbeat to each other voter that has stored the log at least up to the index `least`.
- * The heartbeat is an append message without entries, whose previous index is `at`. */
-void messages_send_heartbeats(struct messages *m, uint64_t at, uint64_t least);
+/* Sends an extra Raft heartbeat to each other voter. The heartbeat is an append message without entries,
+ * whose previous index is `at`. */
+void messages_send_heartbeats(struct messages *m, uint64_t at);
+/* Sends an extra Raft heartbeat to each voter that waits for the commit index (peers_awaits_commit()). */
+void messages_send_commit(struct messages *m);
 /* Tells `node` that this node's disk is empty, so that the fixed voters can agree to begin a new log
  * (initial_voters.h). With `wants_response`, `node` is asked to respond if its own disk is empty too. */
 void messages_send_empty_disk(struct messages *m, int32_t node, bool wants_response);

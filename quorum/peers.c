@@ -286,6 +286,24 @@ uint64_t peers_limit_append(struct peers *p, int voter, uint64_t first, uint64_t
     return first + 1;
 }
 
+bool peers_awaits_commit(const struct peers *p, int voter)
+{
+    const struct core *c = p->core;
+    const struct peer *peer = &p->v[voter];
+    const uint64_t last = core_last_index(c);
+
+    return core_barrier(c) > 0 && core_committed(c) == last && peer->server != c->server_id &&
+           core_match(c, peer->server) == last && peer->commit_sent < last;
+}
+
+bool peers_any_awaits_commit(const struct peers *p)
+{
+    for (int i = 0; i < p->core->voters.now.n; i++)
+        if (peers_awaits_commit(p, i))
+            return true;
+    return false;
+}
+
 void peers_begin_round(struct peers *p)
 {
     p->round++;

@@ -22,6 +22,8 @@ struct peer {
      * such question to all voters (peers_begin_round()). */
     int64_t confirmed;
     bool on_reserve; /* the peer's disk is full, so the peer uses its reserved space */
+    /* The commit index that messages_send_commit() has last sent to the peer. */
+    uint64_t commit_sent;
     /* The index of the first entry in the last append that was sent to the peer. */
     uint64_t probed;
     /* Until this time, the leader sends the peer no further append message with a large entry, unless the
@@ -110,6 +112,10 @@ void peers_note_response(struct peers *p, int voter, const struct raft_append_en
  * when it repeats an append. The raft library wants to send the entries from index `first` up to, but not
  * including, `end`. Returns `end`, or a lower index if fewer entries should be sent. */
 uint64_t peers_limit_append(struct peers *p, int voter, uint64_t first, uint64_t end);
+/* Returns true if this leader's whole log has committed and the voter has stored the whole log, but the
+ * leader hasn't told the voter of that commit yet. Until it is told, the voter's node has old metadata. */
+bool peers_awaits_commit(const struct peers *p, int voter);
+bool peers_any_awaits_commit(const struct peers *p);
 /* Begins a round in which the voters confirm that this node still leads. Each append carries the number of
  * the newest round, and each response repeats that number. With its response, a voter confirms that it knew
  * of no later epoch when that round began. */

@@ -40,7 +40,6 @@ struct quorum {
     struct quorum_view view;    /* leader, epoch and failed */
     uint64_t committed_at_open; /* the last entry that had certainly committed when the files were opened */
     uint64_t voters_reported;   /* index of the configuration that the broker has */
-    uint64_t commit_sent;       /* commit index of the last extra heartbeat */
     enum err effect_err;        /* an effect could not be carried out: no more messages are sent */
     const char *effect_what;
     struct timer core_timer, ticker, commit_timer;
@@ -192,7 +191,7 @@ static void apply_effects(struct quorum *q, const struct core_effects *fx)
         return;
     /* A new leader sends a heartbeat at once, because followers respond to its first entry only after they have stored it. */
     if (peers_update(&q->peers))
-        messages_send_heartbeats(&q->messages, core_last_index(&q->core) - (core_barrier(&q->core) > 0), 0);
+        messages_send_heartbeats(&q->messages, core_last_index(&q->core) - (core_barrier(&q->core) > 0));
     if (fx->n > 0) {
         if (fx->cut)
             TRACE(q->env.io, quorum_truncated, (long long)entries_offset(log, fx->first));
@@ -345,8 +344,7 @@ static bool is_disconnecting(const struct quorum *q)
 
 static void advance_voter(struct quorum *q)
 {
-    uint64_t delivered = q->delivery.index, barrier = core_barrier(&q->core),
-             committed = core_committed(&q->core);
+    uint64_t delivered = q->delivery.index, barrier = core_barrier(&q->core);
     bool leads = barrier > 0 && delivered >= barrier && !q->membership.transfers && !is_disconnecting(q);
     int32_t leader = leads ? q->env.settings.node_id : peers_leader(&q->peers), epoch = core_epoch(&q->core);
     bool has_own = delivered >= q->committed_at_open || delivered == core_last_index(&q->core);
@@ -355,13 +353,11 @@ static void advance_voter(struct quorum *q)
 
     report_leader(q, leader, epoch, leads, caught_up);
     /* The library sends a new commit index with the next append or heartbeat. Without appends that takes long, while brokers wait for it.
-     * So when everything has committed for a moment, voters that have the whole log get an extra heartbeat. */
-    if (committed < core_last_index(&q->core)) {
+     * So when everything has committed for a moment, each voter gets an extra heartbeat as soon as that voter has stored the whole log. */
+    if (!peers_any_awaits_commit(&q->peers))
         timer_stop(&q->commit_timer);
-    } else if (committed > q->commit_sent) {
-        q->commit_sent = committed;
+    else if (list_empty(&q->commit_timer.link))
         timer_set(q->env.control, &q->commit_timer, loop_now(q->env.control) + NS_PER_MS);
-    }
     if (!q->stopped)
         snapshots_take_if_due(&q->snapshots, false);
     report_voters(q);
@@ -393,7 +389,7 @@ static void do_deferred_work(struct msg *msg)
         delivery_end_confirms(&q->delivery, INT64_MAX, E_NOT_CONTROLLER);
     } else if (requested) {
         peers_begin_round(&q->peers);
-        messages_send_heartbeats(&q->messages, core_last_index(&q->core), 0);
+        messages_send_heartbeats(&q->messages, core_last_index(&q->core));
         delivery_end_confirms(&q->delivery, peers_confirmed_round(&q->peers), E_OK); /* for a single voter */
     }
     if (paused || (q->delivery.leads && is_disconnecting(q)))
@@ -411,10 +407,7 @@ static void on_raft_timeout(struct timer *timer)
 
 static void send_commit_heartbeats(struct timer *timer)
 {
-    struct quorum *q = container_of(timer, struct quorum, commit_timer);
-
-    if (core_barrier(&q->core) > 0)
-        messages_send_heartbeats(&q->messages, q->commit_sent, q->commit_sent);
+    messages_send_commit(&container_of(timer, struct quorum, commit_timer)->messages);
 }
 
 /* The first batch doesn't count as a log: every fixed voter writes it by itself. */
@@ -793,6 +786,7 @@ struct quorum *quorum_start(struct io *io, struct loop *control, struct free_lis
         q->env.settings.voters[0] = settings->node_id;
         q->env.settings.n_voters = 1;
     }
+    list_init(&q->commit_timer.link);
     delivery_init(&q->delivery, env);
     storage_start(&q->storage);
     return q;

@@ -347,6 +347,26 @@ TEST(voters, many_commits_share_a_heartbeat)
     vworld_drop(&w);
 }
 
+/* The majority commits without the voter that has the slowest disk. That voter learns of a commit as soon as it has stored the entry.
+ * Otherwise its broker would name old leaders until the next regular heartbeat, and clients would use up their retries. */
+TEST(voters, the_slowest_voter_learns_of_a_commit_at_once)
+{
+    enum { WRITES = 20, SLOW_NS = 3000000, SOON_NS = 15000000 };
+    struct vworld w;
+    struct vnode *leader, *slow;
+
+    vworld_init(&w, 3, 1);
+    leader = vworld_leader(&w);
+    slow = &w.nodes[leader->id % 3 + 1];
+    sim_disk_slow(w.sim, slow->id, VOTERS_DIR, SLOW_NS, SIM_FOREVER);
+    for (int i = 0; i < WRITES; i++) {
+        vworld_write(&w, 1);
+        vworld_run(&w, SOON_NS);
+        CHECK_EQ(slow->committed->offset, leader->committed->offset);
+    }
+    vworld_drop(&w);
+}
+
 static struct {
     int all, refused;
 } responses;

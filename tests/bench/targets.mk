@@ -18,8 +18,8 @@ $(B)/bench_slow_syncs.so: tests/bench/slow_syncs.c
 SCALE ?= 1
 bench-build:
 	@$(BUILD) all $(B)/bench_delay $(B)/bench_load $(B)/bench_floor $(B)/bench_saturate $(B)/bench_slow_syncs.so
-bench: bench-build ## weir beside Apache Kafka; writes the README's table (ONLY=rows|all SCALE=factor SYSTEM=kafka,weir; needs Java and Maven)
-	/usr/bin/python3 tests/bench/bench.py --scale $(SCALE) $(if $(ONLY),--only $(ONLY)) $(if $(SYSTEM),--system $(SYSTEM))
+bench: bench-build ## weir beside Apache Kafka; writes the README's table (ONLY=rows|all SCALE=factor MEASURE=kafka,weir; needs Java and Maven)
+	/usr/bin/python3 tests/bench/bench.py --scale $(SCALE) $(if $(ONLY),--only $(ONLY)) $(if $(MEASURE),--system $(MEASURE))
 bench-faults: ## only the gaps that kills, full disks and vanished machines cause (TURNS=n of each, ONLY=faults; needs root)
 	@$(BUILD) all
 	/usr/bin/python3 tests/bench/faults.py $(if $(TURNS),--turns $(TURNS)) $(if $(ONLY),--only $(ONLY))

@@ -22,21 +22,39 @@ static bool offloads(const struct log *log)
     return log->config->tiered || log_past_state(log) != PAST_NONE;
 }
 
-/* True if nothing tells the age of the segment's newest records. In an unverified log, a gap may be records that were lost. */
+/* INT64_MIN if the timestamps aren't loaded, and -1 if no batch has a timestamp. */
+static int64_t largest_timestamp(const struct segment *s)
+{
+    return s->unscanned ? s->max_timestamp : s->row.max_timestamp;
+}
+
+/* True if nothing tells the age of some of the segment's records. Producers choose timestamps, so any damaged batch may be the newest.
+ * In an unverified log, a gap may be records that were lost. */
 static bool is_undated(const struct log *log, uint32_t i)
 {
     const int64_t end = log_segment_end(log, i);
 
-    return !log_is_verified(log) &&
-           (log_batches_end(log, i) < end || ranges_contain(log_damage(log), end - 1));
+    return !log_is_verified(log) && (log_batches_end(log, i) < end ||
+                                     ranges_next(log_damage(log), log->segments[i]->base).first < end);
 }
 
-/* Returns the segment whose largest timestamp counts for number i: itself, or a later one if its newest records are unreadable. */
-static uint32_t find_dating_segment(const struct log *log, uint32_t i)
+/* Returns the segment whose largest timestamp decides whether number i has expired. An undated segment expires only if its readable
+ * records have expired, and the next segment has too. */
+static uint32_t find_dating_segment(const struct log *log, uint32_t i, int64_t expired_ms)
 {
-    while (is_undated(log, i) && i + 1 < log->segments_n)
+    while (is_undated(log, i) && i + 1 < log->segments_n &&
+           largest_timestamp(log->segments[i]) != INT64_MIN &&
+           largest_timestamp(log->segments[i]) < expired_ms)
         i++;
     return i;
+}
+
+/* Returns the timestamp below which records have expired. It is negative if none has. */
+static int64_t find_expired_ms(const struct log_retention *r, const struct log_config *c)
+{
+    const int64_t ms = c->tiered ? c->local_retention_ms : c->retention_ms;
+
+    return ms < 0 ? -1 : r->now_ms - ms;
 }
 
 static bool may_roll_for_upload(const struct log *log)
@@ -60,26 +78,26 @@ static enum err find_deletion_reason(const struct log_retention *r, const struct
                                      int64_t size, const char **why)
 {
     const struct log_config *c = log->config;
-    const int64_t ms = c->tiered ? c->local_retention_ms : c->retention_ms;
+    const int64_t expired_ms = find_expired_ms(r, c);
     const int64_t bytes = c->tiered ? c->local_retention_bytes : c->retention_bytes;
     const bool is_closed = i + 1 < log->segments_n;
-    const struct segment *dating;
+    uint32_t dating;
     int64_t largest_ms;
 
     *why = NULL;
     if (i >= log->segments_n || (log_segment_end(log, i) > r->up_to && !may_roll_for_upload(log)))
         return E_OK;
-    dating = log->segments[find_dating_segment(log, i)];
-    largest_ms = dating->unscanned ? dating->max_timestamp : dating->row.max_timestamp;
+    dating = find_dating_segment(log, i, expired_ms);
+    largest_ms = largest_timestamp(log->segments[dating]);
     if (log_segment_end(log, i) <= log->start && (is_closed || is_worth_a_roll(log, log->segments[i])))
         *why = "it lies before the log's start";
     else if (!(c->cleanup_delete || c->tiered) || c->restoring)
         return E_OK;
     else if (log->segments[i]->size == 0 && !(is_closed && is_undated(log, i)))
         *why = is_closed ? "it is empty" : NULL; /* compaction has removed its records */
-    else if (ms >= 0 && largest_ms == INT64_MIN)
+    else if (expired_ms > 0 && largest_ms == INT64_MIN)
         return E_COLD;
-    else if (ms >= 0 && largest_ms >= 0 && r->now_ms - largest_ms > ms)
+    else if (largest_ms >= 0 && largest_ms < expired_ms && !is_undated(log, dating))
         *why = c->tiered ? "local.retention.ms" : "retention.ms";
     else if (bytes >= 0 && size - log->segments[i]->size >= bytes)
         *why = c->tiered ? "local.retention.bytes" : "retention.bytes";
@@ -130,7 +148,7 @@ int log_retention_used(const struct log *log, int64_t offset, int64_t now_ms)
     for (uint32_t i = log_segment_number(log, s) + 1; c->retention_bytes >= 0 && i < log->segments_n; i++)
         later_bytes += log->segments[i]->size;
 
-    const int64_t largest_ms = s->unscanned ? s->max_timestamp : s->row.max_timestamp;
+    const int64_t largest_ms = largest_timestamp(s);
     const int by_time = largest_ms < 0 ? 0 : retention_thousandths(now_ms - largest_ms, c->retention_ms);
     const int by_size = retention_thousandths(later_bytes, c->retention_bytes);
     return by_time > by_size ? by_time : by_size;
@@ -285,7 +303,7 @@ static enum err choose_segments(struct log_task *task, enum err err)
     if (n > 0)
         return move_start(task, n);
     if (err == E_COLD) {
-        log_task_view(task, find_dating_segment(log, 0), 1);
+        log_task_view(task, find_dating_segment(log, 0, find_expired_ms(r, log->config)), 1);
         return log_task_continue(task, log_task_load_timestamps, choose_segments);
     }
     if (r->removed == 0)

@@ -744,6 +744,39 @@ TEST(damage, unreadable_segment_does_not_block_retention)
     run_end(r);
 }
 
+static void retain_without_manifest(struct run *r)
+{
+    const struct log_limits limits = {.up_to = INT64_MAX, .max_bytes = 1, .min_one = true};
+    struct log_world *w = &r->w;
+    struct log_range range;
+    int removed, second = 0, third;
+
+    while (strcmp(r->path[second], r->path[0]) == 0)
+        second++;
+    for (third = second; strcmp(r->path[third], r->path[second]) == 0;)
+        third++;
+    CHECK(second > 2);
+    world_remove_manifest(w);
+    w->config.retention_ms = 1;
+    CHECK_OK(world_start(w, r->io));
+    CHECK_EQ(world_read(w->log, w->base[1], &limits, &range), E_CORRUPT_MESSAGE);
+    CHECK_OK(log_apply_retention(w->log, world_time(second), log_end(w->log), &removed));
+    CHECK_EQ(removed, 0);
+    CHECK_OK(log_apply_retention(w->log, world_time(third), log_end(w->log), &removed));
+    CHECK_EQ(removed, 2);
+    CHECK_OK(world_stop(w));
+}
+
+/* Without a manifest, nothing tells the age of a damaged batch. So its segment doesn't expire before the next segment. */
+TEST(damage, a_damaged_batch_may_be_the_newest_of_its_segment)
+{
+    struct run *r = run_new(fill_and_stop);
+
+    flip(r, 1, BATCH_MAGIC_AT, 1);
+    run_step(r, retain_without_manifest);
+    run_end(r);
+}
+
 /* A flipped bit in partition.metadata doesn't make the partition appear to belong to another topic. */
 TEST(damage, corrupt_partition_metadata_keeps_the_partition)
 {

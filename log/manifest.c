@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/cover.h"
 #include "base/whole_file.h"
+#include "log/damage/damage.h"
 #include "log/log_internal.h"
 #include "log/manifest_file.h"
 #include "log/task.h"
@@ -95,6 +96,19 @@ void log_raise_doubt(struct log *log, enum log_doubt doubt)
     if (doubt > log_doubt(log))
         log->manifest.doubt = (uint8_t)doubt;
     log->manifest.dirty = true;
+}
+
+bool log_doubt_first_segment(struct log *log)
+{
+    struct segment *s = log_is_lent(log) ? NULL : log_segment_at(log, log->start);
+
+    if (!s || s->doubted || !log_is_verified(log) || log->start >= s->row.end || !damage_is_all_deleted(s))
+        return false;
+    COVER(deleted_damage_makes_a_log_unverified);
+    TRACE(log->env->io, log_first_segment_unconfirmed, log->name, (long long)s->base);
+    s->doubted = true;
+    log_raise_doubt(log, DOUBT_WRONG_RECORDS);
+    return true;
 }
 
 void log_note_written_by_kafka(struct log *log)

@@ -103,9 +103,9 @@ struct manifest_tip {
 enum log_doubt {
     DOUBT_NONE,       /* the log is verified */
     DOUBT_FROM_KAFKA, /* Kafka has written the log last, and weir has yet to scan it */
-    /* The log has all records that it should have. But it may have missed a tombstone, and so may still have
-     * records that should be deleted (clean/purges.h). */
-    DOUBT_MISSED_PURGE,
+    /* The log lacks no offset, but may have records that it shouldn't. Either the log has missed a tombstone
+     * (clean/purges.h), or the manifest can't confirm the first segment (log_doubt_first_segment()). */
+    DOUBT_WRONG_RECORDS,
     DOUBT_NO_MANIFEST /* the log's manifest was lost or wrong, so any record may be missing */
 };
 
@@ -128,6 +128,11 @@ int64_t log_newest_timestamp(const struct log *log, int64_t offset);
 enum log_doubt log_doubt(const struct log *log);
 bool log_is_verified(const struct log *log);
 void log_raise_doubt(struct log *log, enum log_doubt doubt);
+/* Makes the log unverified if its first segment is damaged only among deleted records. No repair replaces such a
+ * segment, so the segment would never match its checksum again, and a batch of another log could hide in it.
+ * An unverified log gets the segment from another replica, and stays readable meanwhile. Returns true if the
+ * log has become unverified. That happens at most once for a segment, because there may be no better replica. */
+bool log_doubt_first_segment(struct log *log);
 /* Tells a log that its manifest is missing because Kafka has run on the directory and removed that file, and
  * not because of a fault. The log's DOUBT_NO_MANIFEST becomes the milder DOUBT_FROM_KAFKA. */
 void log_note_written_by_kafka(struct log *log);

@@ -12,10 +12,10 @@ enum {
     LOG_PAST_KEPT = 4,
     LOG_PAST_MISSING = 8,
     LOG_FROM_KAFKA = 16,
-    LOG_MISSED_PURGE = 32
+    LOG_WRONG_RECORDS = 32
 };
 static const int DOUBT_FLAGS[] = {[DOUBT_FROM_KAFKA] = LOG_UNVERIFIED | LOG_FROM_KAFKA,
-                                  [DOUBT_MISSED_PURGE] = LOG_UNVERIFIED | LOG_MISSED_PURGE,
+                                  [DOUBT_WRONG_RECORDS] = LOG_UNVERIFIED | LOG_WRONG_RECORDS,
                                   [DOUBT_NO_MANIFEST] = LOG_UNVERIFIED};
 enum { ROW_COMPACTED = 1, ROW_UNSCANNED = 2 };
 
@@ -219,9 +219,9 @@ bool manifest_decode(struct heap *heap, struct slice bytes, struct manifest *out
     out->partition = (int32_t)take(&in, 4);
     flags = take(&in, 1);
     if (flags & LOG_UNVERIFIED)
-        out->doubt = flags & LOG_MISSED_PURGE ? DOUBT_MISSED_PURGE
-                     : flags & LOG_FROM_KAFKA ? DOUBT_FROM_KAFKA
-                                              : DOUBT_NO_MANIFEST;
+        out->doubt = flags & LOG_WRONG_RECORDS ? DOUBT_WRONG_RECORDS
+                     : flags & LOG_FROM_KAFKA  ? DOUBT_FROM_KAFKA
+                                               : DOUBT_NO_MANIFEST;
     out->compacted = flags & LOG_COMPACTED;
     out->past = flags & LOG_PAST_MISSING ? PAST_MISSING : flags & LOG_PAST_KEPT ? PAST_KEPT : PAST_NONE;
     out->start = take_offset(&in, 0);

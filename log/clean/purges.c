@@ -29,7 +29,7 @@ int64_t log_missed_purges_below(const struct log *log)
 void log_note_missed_purges(struct log *log, int64_t below)
 {
     log_damage_edit(log)->missed_purges_below = below < OFFSET_MAX ? below : OFFSET_MAX;
-    log_raise_doubt(log, DOUBT_MISSED_PURGE);
+    log_raise_doubt(log, DOUBT_WRONG_RECORDS);
 }
 
 void log_note_original(struct log *copy, const struct log *original)

@@ -30,6 +30,16 @@ int64_t damage_next(const struct segment *s, int64_t at)
     return first;
 }
 
+bool damage_is_all_deleted(const struct segment *s)
+{
+    int64_t last = -1;
+
+    for (const struct damage *d = s->damage; d; d = d->next)
+        if (d->first <= d->last && d->last > last)
+            last = d->last;
+    return last >= 0 && last < s->log->start;
+}
+
 const struct manifest_row *log_checkpointed_row(const struct log *log)
 {
     if (log->opening && !log_has_manifest(log) && !log->opening->past.written_by_kafka)

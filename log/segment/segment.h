@@ -64,6 +64,7 @@ struct segment {
     uint8_t to_reindex;    /* what log_reindex() has to rebuild: enum reindex (cold.h) */
     /* The checksums in `row` are unknown until all batches have been read once (manifest.h). */
     bool unscanned : 1;
+    bool doubted : 1;            /* log_doubt_first_segment() has made the log unverified because of it */
     bool rebuilt : 1;            /* this process has tried to rebuild the indexes */
     bool max_indexed : 1;        /* .timeindex already has max_timestamp; loaded together with indexed_at */
     bool finished : 1;           /* the indexes are complete and written to their files */

@@ -394,6 +394,10 @@ static void on_stretch_ended(struct store_task *t, enum err err)
     vector_drop(sc->store->heap, &x->damage);
     if (!err)
         q->offset = x->next;
+    if (!err && s && s->open && s->open->user && log_doubt_first_segment(s->open->log)) {
+        store_offsets_changed(sc->store);
+        sc->store->ops->log_synced(sc->store->owner, s->open->user);
+    }
     if (ended)
         dequeue(sc, sc->serving, s);
     else if (s &&

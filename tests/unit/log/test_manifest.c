@@ -468,7 +468,7 @@ static const struct {
     enum log_doubt doubt;
     uint8_t flags;
 } doubts[] = {
-    {DOUBT_NONE, 0x00}, {DOUBT_FROM_KAFKA, 0x11}, {DOUBT_MISSED_PURGE, 0x21}, {DOUBT_NO_MANIFEST, 0x01}};
+    {DOUBT_NONE, 0x00}, {DOUBT_FROM_KAFKA, 0x11}, {DOUBT_WRONG_RECORDS, 0x21}, {DOUBT_NO_MANIFEST, 0x01}};
 
 /* The file keeps why a log is unverified. weir 0.3.0 reads and writes only the lowest bit, which alone means the most serious doubt. */
 TEST_EACH(manifest, the_flags_keep_the_doubt, doubts)

@@ -491,10 +491,10 @@ uint32_t partition_corrections(const struct partition *p)
 
 /* ---- a replica as the source ---- */
 
-/* A log that has only missed a purge has the right offsets and leader epochs. */
+/* A log that may only have wrong records has the right offsets and leader epochs. */
 bool partition_holds_back_followers(const struct partition *p)
 {
-    return !log_is_verified(p->log) && log_doubt(p->log) != DOUBT_MISSED_PURGE &&
+    return !log_is_verified(p->log) && log_doubt(p->log) != DOUBT_WRONG_RECORDS &&
            !(p->damaged && p->damaged->may_be_followed);
 }
 

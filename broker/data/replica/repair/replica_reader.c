@@ -97,9 +97,9 @@ static enum log_doubt read_doubt(const struct ReadReplicaResponse *out)
     if (out->is_verified)
         return DOUBT_NONE;
     if (out->doubt == DOUBT_NONE && out->missed_purges_below > 0)
-        return DOUBT_MISSED_PURGE;
-    return out->doubt == DOUBT_FROM_KAFKA || out->doubt == DOUBT_MISSED_PURGE ? (enum log_doubt)out->doubt
-                                                                              : DOUBT_NO_MANIFEST;
+        return DOUBT_WRONG_RECORDS;
+    return out->doubt == DOUBT_FROM_KAFKA || out->doubt == DOUBT_WRONG_RECORDS ? (enum log_doubt)out->doubt
+                                                                               : DOUBT_NO_MANIFEST;
 }
 
 static void take_response(struct replica_reader *r, const struct ReadReplicaResponse *out)

@@ -11,12 +11,39 @@ static bool wants_headers_crc(const struct ReadReplicaRequest *in)
     return in->headers_end > in->offset;
 }
 
+static void describe_replica(struct served_read *read, struct partition *p)
+{
+    const struct serving_loop *owner = read->shard->owner;
+    const struct image_broker *self = image_broker(owner->image, owner->node->id);
+    const struct replica_facts facts = partition_facts(owner->partitions, p);
+
+    read->out->log_start_offset = facts.start;
+    read->out->log_end_offset = facts.end;
+    read->out->agrees_with_leader = facts.agrees;
+    read->out->is_verified = replica_is_verified(&facts);
+    read->out->doubt = (int8_t)facts.doubt;
+    read->out->newest_timestamp = log_newest_timestamp(partition_log(p), read->in->offset);
+    read->out->is_damaged = facts.is_damaged;
+    read->out->may_be_compacted = facts.may_be_compacted;
+    read->out->missed_purges_below = log_missed_purges_below(partition_log(p));
+    read->out->compacted_below = partition_compacted_below(owner->partitions, p);
+    read->out->generation =
+        (int64_t)((uint64_t)(self ? self->reg.epoch : 0) << 24) ^ log_rewrites(partition_log(p));
+    if (read->in->hold_compaction)
+        partition_hold_compaction(owner->partitions, p);
+}
+
 static void end_read(struct served_read *read, enum err err)
 {
-    const struct partition *p =
-        err ? NULL : partition_find_loaded(read->shard->owner->partitions, &read->item.id);
+    struct partitions *ps = read->shard->owner->partitions;
+    struct partition *p = err ? NULL : partition_find_loaded(ps, &read->item.id);
 
-    read->out->is_repairing = p && partition_is_repairing(p); /* the read itself may have found damage */
+    /* The read itself may have found damage. */
+    if (p && log_doubt_first_segment(partition_log(p))) {
+        repair_check(ps, p, false);
+        describe_replica(read, p);
+    }
+    read->out->is_repairing = p && partition_is_repairing(p);
     if (err || wants_headers_crc(read->in))
         log_range_drop(&read->reader.range);
     read->item.err = err;
@@ -103,28 +130,6 @@ static bool answer_from_manifest(struct served_read *read, const struct log *log
     read->out->headers_crc = crc;
     read->out->end_offset = in->headers_end;
     return true;
-}
-
-static void describe_replica(struct served_read *read, struct partition *p)
-{
-    const struct serving_loop *owner = read->shard->owner;
-    const struct image_broker *self = image_broker(owner->image, owner->node->id);
-    const struct replica_facts facts = partition_facts(owner->partitions, p);
-
-    read->out->log_start_offset = facts.start;
-    read->out->log_end_offset = facts.end;
-    read->out->agrees_with_leader = facts.agrees;
-    read->out->is_verified = replica_is_verified(&facts);
-    read->out->doubt = (int8_t)facts.doubt;
-    read->out->newest_timestamp = log_newest_timestamp(partition_log(p), read->in->offset);
-    read->out->is_damaged = facts.is_damaged;
-    read->out->may_be_compacted = facts.may_be_compacted;
-    read->out->missed_purges_below = log_missed_purges_below(partition_log(p));
-    read->out->compacted_below = partition_compacted_below(owner->partitions, p);
-    read->out->generation =
-        (int64_t)((uint64_t)(self ? self->reg.epoch : 0) << 24) ^ log_rewrites(partition_log(p));
-    if (read->in->hold_compaction)
-        partition_hold_compaction(owner->partitions, p);
 }
 
 static enum err find_replica(struct served_read *read, struct partition **p)

@@ -2,6 +2,7 @@
 #include "proto/batch.h"
 #include "proto/schema/AlterPartitionReassignments.h"
 #include "proto/schema/CreateTopics.h"
+#include "proto/schema/DeleteRecords.h"
 #include "proto/schema/IncrementalAlterConfigs.h"
 #include <stdio.h>
 
@@ -85,6 +86,21 @@ void three_nodes_produce(struct three_nodes *w, int i, struct uuid topic, int32_
         three_nodes_request(w, i, three_nodes_produce_in(w, i, topic, partition, 1, n));
 
     CHECK_EQ(out->responses.v[0].partition_responses.v[0].error_code, 0);
+}
+
+int16_t three_nodes_delete_records(struct three_nodes *w, int i, int64_t before)
+{
+    struct DeleteRecordsRequest *in = wire_in(&w->requests[i], API_DeleteRecords);
+    struct arena *a = &w->requests[i].arena;
+    const struct DeleteRecordsResponse *out;
+
+    in->timeout_ms = 20000;
+    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
+    in->topics.v[0].name = SLICE("t");
+    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions, 1);
+    in->topics.v[0].partitions.v[0].offset = before;
+    out = three_nodes_request(w, i, in);
+    return out->topics.v[0].partitions.v[0].error_code;
 }
 
 int16_t three_nodes_reassign(struct three_nodes *w, int32_t partition, struct ids brokers)

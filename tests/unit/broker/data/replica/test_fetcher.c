@@ -3,7 +3,6 @@
 #include "broker/request/net.h"
 #include "broker/request/net_counts.h"
 #include "proto/bigend.h"
-#include "proto/schema/DeleteRecords.h"
 #include "proto/schema/ElectLeaders.h"
 #include "proto/schema/Fetch.h"
 #include "proto/schema/ListOffsets.h"
@@ -278,21 +277,6 @@ TEST(fetcher, a_slow_sync_delays_other_partitions_only_once)
     world_drop(&w);
 }
 
-static void delete_records(struct world *w, int64_t before)
-{
-    struct DeleteRecordsRequest *in = wire_in(&w->nodes.requests[LEADER], API_DeleteRecords);
-    struct arena *a = &w->nodes.requests[LEADER].arena;
-    const struct DeleteRecordsResponse *out;
-
-    in->timeout_ms = 20000;
-    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("t");
-    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].offset = before;
-    out = three_nodes_request(&w->nodes, LEADER, in);
-    CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
-}
-
 /* A new replica on a slow disk copies a log that starts inside a batch. */
 TEST(fetcher, a_slow_disk_copies_a_log_that_starts_inside_a_batch)
 {
@@ -302,7 +286,7 @@ TEST(fetcher, a_slow_disk_copies_a_log_that_starts_inside_a_batch)
     CHECK_EQ(three_nodes_reassign(&w.nodes, 0, (struct ids){(const int32_t[]){1}, 1}), 0);
     three_nodes_wait_reassigned(&w.nodes, 0);
     produce(&w, 0, -1, 10);
-    delete_records(&w, 5);
+    CHECK_EQ(three_nodes_delete_records(&w.nodes, LEADER, 5), 0);
     slow_down_follower(&w, 50);
     CHECK_EQ(three_nodes_reassign(&w.nodes, 0, (struct ids){(const int32_t[]){1, 2}, 2}), 0);
     three_nodes_wait_reassigned(&w.nodes, 0);
@@ -464,7 +448,7 @@ TEST(fetcher, asks_kafka_for_its_log_start_offset)
 
     world_init(&w, 1, "retention.ms", "-1");
     produce(&w, 0, -1, APPENDED - 1);
-    delete_records(&w, DELETED);
+    CHECK_EQ(three_nodes_delete_records(&w.nodes, LEADER, DELETED), 0);
     sim_tap_set(w.nodes.sim, hide_offsets, &n_hidden);
     CHECK_EQ(three_nodes_reassign(&w.nodes, 0, (struct ids){(const int32_t[]){1, 2, 3}, 3}), 0);
     three_nodes_wait_reassigned(&w.nodes, 0);

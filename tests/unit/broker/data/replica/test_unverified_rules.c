@@ -128,7 +128,7 @@ TEST(unverified_rules, lasting_damage_makes_no_better_log)
 {
     struct world w;
 
-    init(&w, DOUBT_MISSED_PURGE, DOUBT_NONE, DOUBT_NO_MANIFEST);
+    init(&w, DOUBT_WRONG_RECORDS, DOUBT_NONE, DOUBT_NO_MANIFEST);
     w.others[0].is_damaged = w.others[0].is_repairing = true;
     CHECK_EQ(action(&w), UNVERIFIED_WAIT);
     w.others[0].is_repairing = false;

@@ -1,5 +1,6 @@
 #include "partition_history.h"
 #include "proto/uuid.h"
+#include "tests/sim/damage/stored_files.h"
 #include "tests/sim/scenario.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -262,17 +263,6 @@ static void found(void *arg, const char *path, bool is_dir, int64_t size)
     check_segment(r, path, size);
 }
 
-/* A power cut may lose a partition.metadata that was never synced. The node then sets the directory aside, so its records are lost. */
-static bool names_its_topic(const struct reading *r)
-{
-    char path[sizeof(r->dir) + 32], text[sizeof("version: 0\ntopic_id: ") - 1 + UUID_TEXT_LEN];
-    size_t got = 0;
-
-    snprintf(path, sizeof(path), "%s/partition.metadata", r->dir);
-    return sim_file_read(r->s, r->node, path, 0, text, sizeof(text), &got) == E_OK && got == sizeof(text) &&
-           !memchr(text, 0, got);
-}
-
 static void lost(struct history *b, int64_t offset, bool power)
 {
     enum promise least = power ? PROMISED_DURABLE : PROMISED;
@@ -297,7 +287,7 @@ int64_t history_check_disk(struct history *b, struct sim *s, int node, int n_dir
     r.on_disk = calloc(1, OFFSETS_MAX);
     for (int i = 0; i < n_dirs; i++) {
         snprintf(r.dir, sizeof(r.dir), "/data/%d/%s-%d", i, b->topic, b->partition);
-        if (names_its_topic(&r))
+        if (stored_dir_names_topic(s, node, r.dir))
             sim_files(s, node, r.dir, found, &r);
     }
     for (int64_t o = 0; o < b->offsets_capacity; o++)

@@ -1,6 +1,7 @@
 #include "stored_files.h"
 #include "log/dir/reserve.h"
 #include "tests/sim/io/disk.h"
+#include <stdio.h>
 #include <sys/param.h>
 
 struct listing {
@@ -81,4 +82,14 @@ bool path_ends_with(const char *path, const char *ending)
     size_t len = strlen(path), n = strlen(ending);
 
     return len >= n && strcmp(path + len - n, ending) == 0;
+}
+
+bool stored_dir_names_topic(struct sim *s, int node, const char *dir)
+{
+    char path[400], text[sizeof("version: 0\ntopic_id: ") - 1 + UUID_TEXT_LEN];
+    size_t got = 0;
+
+    snprintf(path, sizeof(path), "%s/partition.metadata", dir);
+    return sim_file_read(s, node, path, 0, text, sizeof(text), &got) == E_OK && got == sizeof(text) &&
+           !memchr(text, 0, got);
 }

@@ -27,3 +27,6 @@ bool find_next_batch(struct slice *rest, struct batch_view *v);
 
 bool path_is_within(const char *path, const char *dir); /* or equal to it */
 bool path_ends_with(const char *path, const char *ending);
+/* True if the partition's directory has a whole partition.metadata. A power cut may lose that file before the log's first sync. The
+ * node then sets the directory aside, so its records are lost like any others that weren't synced. */
+bool stored_dir_names_topic(struct sim *s, int node, const char *dir);

@@ -6,6 +6,7 @@
  * which follow from the faults and the commands, and never from what a node says:
  *
  *  1. The faults have destroyed every copy in the ISR. Beyond a replica's checkpoint, a copy survives only in an unbroken run of batches.
+ *     Before a log's first sync, a copy also needs its directory's topic id.
  *  2. They have left the only copy on a node that returned after the election's timeout. One that fails again has a new timeout.
  *  3. An operator has forced or allowed an unclean election. That includes what the old ISR acknowledges until it learns of it.
  *

@@ -167,6 +167,15 @@ static bool ends_at_next_segment(struct ledger *l, int node, const struct stored
     return n_manifests == 1 && names_next;
 }
 
+/* True for a segment of a log that was never synced, and whose topic id a power cut has taken. */
+static bool is_of_unknown_topic(struct ledger *l, int node, const char *segment)
+{
+    const char *dir = arena_str(&l->scratch, slice_of(segment, (size_t)(strrchr(segment, '/') - segment)));
+
+    return is_intact(l, node) && !stored_dir_names_topic(l->s, node, dir) &&
+           stored_files_list(l->s, &l->scratch, node, dir, MANIFEST_PREFIX).n == 0;
+}
+
 void ledger_see_replica(struct ledger *l, struct account *a, int node, bool after_fault)
 {
     struct stored_files files;
@@ -193,6 +202,8 @@ void ledger_see_replica(struct ledger *l, struct account *a, int node, bool afte
         if (strstr(path, "-future/") && (folders > 0 || !is_intact(l, node)))
             continue;
         if (folders > 1 && copy_dir && path_is_within(path, copy_dir))
+            continue;
+        if (ledger_is_segment(path) && is_of_unknown_topic(l, node, path))
             continue;
         /* What a fault has left in an older segment is no copy. */
         const bool may_have_strays = !is_intact(l, node) && (!a->partition->name.compacted ||

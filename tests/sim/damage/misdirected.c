@@ -25,7 +25,7 @@ struct stored_files misdirected_find(const struct misdirected_batches *m, struct
 
     for (int i = 0; i < all.n; i++) {
         const char *dir = parent_of(a, all.v[i].path);
-        struct slice rest = stored_file_read(s, a, node, all.v[i].path);
+        struct slice rest = stored_file_read_cached(s, a, node, all.v[i].path);
         struct batch_view v;
         bool has = false;
 

@@ -44,7 +44,7 @@ struct stored_files stored_files_copy(struct sim *s, struct arena *a, int node)
     return files;
 }
 
-struct slice stored_file_read(struct sim *s, struct arena *a, int node, const char *path)
+struct slice stored_file_read_cached(struct sim *s, struct arena *a, int node, const char *path)
 {
     int64_t size = sim_file_size(s, node, path);
     struct slice bytes = SLICE_NULL;
@@ -53,6 +53,14 @@ struct slice stored_file_read(struct sim *s, struct arena *a, int node, const ch
         return bytes;
     bytes.p = arena_alloc(a, (size_t)size + 1);
     (void)sim_file_read(s, node, path, 0, bytes.p, (size_t)size, &bytes.len);
+    return bytes;
+}
+
+struct slice stored_file_read(struct sim *s, struct arena *a, int node, const char *path)
+{
+    const struct slice bytes = stored_file_read_cached(s, a, node, path);
+    const int64_t size = (int64_t)bytes.len;
+
     if (sim_file_is_spoiled(s, node, path, 0, bytes.len))
         for (int64_t at = 0; at < size; at += DISK_PAGE)
             if (sim_file_is_spoiled(s, node, path, at, 1))

@@ -22,6 +22,8 @@ struct stored_files stored_files_list(struct sim *s, struct arena *a, int node, 
 struct stored_files stored_files_copy(struct sim *s, struct arena *a, int node); /* of all disks */
 /* Returns the file's bytes, which a NUL follows. Bad sectors read as zeros. If there is no such file, p is NULL. */
 struct slice stored_file_read(struct sim *s, struct arena *a, int node, const char *path);
+/* Also returns the bytes of bad sectors, which the page cache may still have. */
+struct slice stored_file_read_cached(struct sim *s, struct arena *a, int node, const char *path);
 /* Takes the next batch with a valid CRC off `rest`, and whatever lies before it. Returns false if there is none. */
 bool find_next_batch(struct slice *rest, struct batch_view *v);
 

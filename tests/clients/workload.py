@@ -48,6 +48,9 @@ class TopicReader:
     def distinct_values(self):
         return {value for records in self.records for _, value in records}
 
+    def on_error(self, message):
+        assert message.error().code() in NOT_FAILURES, message.error().str()
+
     def read_until(self, what, check):
         def read_and_check():
             for message in self._consumer.consume(100000, 0.05):
@@ -56,7 +59,7 @@ class TopicReader:
                 elif error.code() == KafkaError._PARTITION_EOF:
                     self._ends.add(message.partition())
                 else:
-                    assert error.code() in NOT_FAILURES, error.str()
+                    self.on_error(message)
             return check()
         until(f"{self.topic}: {what}", read_and_check, state=lambda: f"records by partition: {[len(r) for r in self.records]}")
         return self

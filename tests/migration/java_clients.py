@@ -4,13 +4,33 @@
     read-GROUP PARTITION OFFSET NUMBER
     done-GROUP PARTITION OFFSET -          the broker has confirmed the commit or the acceptance of this record
     opened N                               twice: two transactions have written N to the topic `held`. One will commit, the other abort"""
+import re
 from collections import Counter, defaultdict
 from pathlib import Path
+
+from confluent_kafka import TopicPartition
 
 from clients.program import ClientProgram
 from clients.workload import TopicReader
 from harness import clients, kafka
 from harness.load import PARTITIONS
+from harness.node import weir_program
+
+
+class ReaderOfBothPrograms(TopicReader):
+    """After a power cut, a former leader returns as a follower with a shorter log. librdkafka before 2.1 sends no leader epoch, so it may still
+    fetch there. Kafka then says OFFSET_OUT_OF_RANGE, and this reader asks for the same offset again. From weir, that error stays a failure."""
+
+    def __init__(self, cluster, topic):
+        super().__init__(cluster, topic, PARTITIONS)
+        self.cluster = cluster
+
+    def on_error(self, message):
+        found = re.search(r"Offset out of range \(broker (\d+)\)", message.error().str())
+        if not found or self.cluster.node(int(found[1])).program is weir_program:
+            return super().on_error(message)
+        self._consumer.incremental_unassign([TopicPartition(self.topic, message.partition())])
+        self._consumer.incremental_assign([TopicPartition(self.topic, message.partition(), message.offset())])
 
 
 class JavaClients(ClientProgram):
@@ -24,7 +44,7 @@ class JavaClients(ClientProgram):
             clients.create_topic(cluster, topic, PARTITIONS, replicas=3)
         if "share" in self.readers:
             cluster.weir("configs", "--alter", "--group", "share", "--add-config", "share.auto.offset.reset=earliest")
-        self.counts = [TopicReader(cluster, topic, PARTITIONS) for topic in counters]
+        self.counts = [ReaderOfBothPrograms(cluster, topic) for topic in counters]
         java = kafka.java_program(f"streams-{kafka.VERSION}", Path(__file__).with_name("Applications.java"))
         super().__init__(cluster.dir / "java", [*java, cluster.properties["app"], *self.readers, *counters], {"LOG4J_LEVEL": "INFO"})
 

@@ -225,6 +225,24 @@ def test_a_damaged_replica_is_repaired_from_kafka(tmp_path, version):
 
 
 @pytest.mark.soak
+def test_a_partly_deleted_segment_is_copied_from_kafka(tmp_path):
+    """No replica has the deleted records of the lost segment, so no copy can match the segment's checksum."""
+    pair = Pair(tmp_path, kafka.VERSION, weir_program)
+    pair.create("plain", BOTH)
+    pair.write("plain")
+    for place in pair.expected:
+        pair.delete_records(*place)
+    pair.write("plain")
+    pair.end("stop")
+    for place in pair.expected:
+        (pair.directories(*place)[0] / f"{0:020}.log").unlink()
+    pair.start(weir_program)
+    for topic, partition in pair.expected:
+        pair.node.wait_for_output(f"{topic}-{partition}: repaired")
+    pair.check()
+
+
+@pytest.mark.soak
 @pytest.mark.parametrize("version", ["3.9.1", kafka.VERSION])
 def test_replicas_move_between_the_programs(tmp_path, version):
     """Throttled reassignments work in both directions, without fetch sessions too. Each program finishes the other's move between

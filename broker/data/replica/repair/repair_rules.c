@@ -119,17 +119,18 @@ static bool choose_fill(const struct repair_case *c, struct repair_attempts *a, 
     return list_sources(c, 0, order, sources);
 }
 
-static bool do_all_others_run_kafka(const struct repair_case *c)
+/* Rule 3 of the header. Kafka compacts differently, so in a compacted log a mismatch proves nothing. */
+static bool may_copy_kafka(const struct repair_case *c, const struct repair_attempts *a, bool is_compacted)
 {
     for (int i = 0; i < c->n_others; i++)
         if (!replica_runs_kafka(&c->others[i]))
             return false;
-    return true;
+    return !c->awaits_agreement && (is_compacted || !a->has_mismatched);
 }
 
 /* A follower that lags gets the rest of its log from the leader, whose compaction must fit the copy too. */
-static bool may_copy(const struct repair_case *c, const struct replica_facts *source,
-                     struct repair_order *order)
+static bool may_copy(const struct repair_case *c, const struct repair_attempts *a,
+                     const struct replica_facts *source, struct repair_order *order)
 {
     const bool is_whole = c->own.may_be_compacted || source->may_be_compacted;
 
@@ -137,8 +138,7 @@ static bool may_copy(const struct repair_case *c, const struct replica_facts *so
                                    .offsets = c->offsets,
                                    .n_sources = 1,
                                    .accepts_gaps = is_whole,
-                                   .accepts_kafka =
-                                       is_whole && !c->awaits_agreement && do_all_others_run_kafka(c)};
+                                   .accepts_kafka = may_copy_kafka(c, a, is_whole)};
     if (is_whole)
         order->offsets = (struct offset_range){c->own.start, c->own.end};
     else if (!replica_is_verified(&c->own) && !source->is_damaged && source->end >= c->own.end)
@@ -155,7 +155,7 @@ static bool choose_copy(const struct repair_case *c, struct repair_attempts *a, 
     while (a->n_copies < c->n_others) {
         const struct replica_facts *source = &c->others[a->n_copies++];
 
-        if (may_copy(c, source, order)) {
+        if (may_copy(c, a, source, order)) {
             COVER(repair_copies_a_replica);
             sources[0] = source->id;
             return true;

@@ -213,6 +213,23 @@ TEST(repair_rules, a_compacted_log_is_replaced_from_a_kafka_replica)
     CHECK(repair_choose(&c, &(struct repair_attempts){0}, &order, &source));
 }
 
+/* A match lacks the deleted records of a segment. But batches that contradict the manifest are never copied from Kafka. */
+TEST(repair_rules, a_segment_is_copied_from_kafka_unless_the_manifest_contradicts_it)
+{
+    struct replica_facts kafka = facts_of_bits(2, 1);
+    const struct repair_case c = {
+        .own = facts_of_bits(1, 7), .others = &kafka, .n_others = 1, .offsets = {10, 30}};
+    struct repair_attempts lacking = {.n_matches = 1}, mismatched = {.n_matches = 2};
+    struct repair_order order;
+    int32_t source;
+
+    kafka.end = INT64_MAX;
+    repair_note_failure(&lacking, OUTCOME_LACKING);
+    CHECK(repair_choose(&c, &lacking, &order, &source) && order.method == REPAIR_COPY);
+    repair_note_failure(&mismatched, OUTCOME_MISMATCH);
+    CHECK(!repair_choose(&c, &mismatched, &order, &source));
+}
+
 /* Kafka may have copied the bad disk, and a replica that is down may have the right batches. */
 TEST(repair_rules, kafka_is_not_copied_while_a_replica_is_down)
 {

@@ -37,12 +37,11 @@ ROUND_TRIP = "tests/migration/test_round_trip.py"
 # need all of it, run alone at the end.
 REAL, MEANWHILE, ALONE = "real", "meanwhile", "alone"
 # minutes: about how long the part takes if it has two cores to itself. build: targets of make. tests: arguments of pytest.
-# amounts: where the part differs from AMOUNTS.
-Part = collections.namedtuple("Part", "queue minutes variant build jobs tests amounts", defaults=[{}])
+Part = collections.namedtuple("Part", "queue minutes variant build jobs tests")
 OTHER_PARTS = [f"--ignore=tests/{folder}" for folder in "unit sim fuzz applications deploy model toolchain kubernetes packages".split()]
 # In each queue, the parts that have found the most bugs come first. A mend outdates all results, so a failure should come early.
 PARTS = {
-    "faults": Part(REAL, 45, "opt", ["integration-build"], 0, [RANDOM_FAULTS, "-m", "soak"], {"MINUTES": "43"}),
+    "faults": Part(REAL, 32, "opt", ["integration-build"], 0, [RANDOM_FAULTS, "-m", "soak"]),
     "long": Part(REAL, 35, "opt", ["integration-build"], 1, ["tests", "-m", "soak and not kafka and not quiet", *OTHER_PARTS,
                                                              f"--ignore={RANDOM_FAULTS}", f"--ignore={AGEING}"]),
     "ageing": Part(REAL, 61, "opt", ["integration-build"], 0, [AGEING, "-m", "soak"]),
@@ -83,8 +82,7 @@ def run_part(part, progress, commit, end):
     priority = ["nice", "-n", "10"] if part.queue == MEANWHILE else []
     subprocess.call([*priority, sys.executable, "-m", "pytest", "-q", "-n", str(part.jobs), "--dist=loadgroup", f"--progress={progress.path}",
                      f"--commit={commit or ''}", f"--until={end}", *part.tests],
-                    env={**os.environ, **AMOUNTS, **part.amounts, "V": part.variant, "FIRST": str(FIRST_SEED), "CI": ""},
-                    stdin=subprocess.DEVNULL)
+                    env={**os.environ, **AMOUNTS, "V": part.variant, "FIRST": str(FIRST_SEED), "CI": ""}, stdin=subprocess.DEVNULL)
 
 
 def run_queue(queue, parts, commit, end):

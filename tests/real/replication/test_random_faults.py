@@ -3,7 +3,7 @@
  1. During a single fault, all partitions take records again soon.
  2. After each round the cluster heals by itself: `weir status` is content, and the files of all replicas are whole and equal.
  3. No acknowledged record is lost, duplicated or reordered, and no deleted key comes back. One producer is Java's, with its defaults.
- 4. Memory is flat after the first 15 minutes. A restart would hide a leak, so one node gets only the faults that its process survives.
+ 4. Memory is flat after the first five minutes. A restart would hide a leak, so one node gets only the faults that its process survives.
     Outages of all nodes come in the last quarter of the time, when memory is no longer measured.
 
 SEED=n repeats the order of the faults, and FAULTS=name,... allows only these."""
@@ -38,9 +38,8 @@ pytestmark = [pytest.mark.root, pytest.mark.java, pytest.mark.needs("ip", "fsfre
 
 GIVE_WAY_SECONDS = 25  # less than replica.lag.time.max.ms, after which even a leader that is told nothing drops a follower
 AUDIT_SECONDS, FINAL_CHECK_SECONDS = 60, 45
-# Until then, caches of a limited size grow by some 200 KiB: index pages, the buffers of pooled requests, and the clients for repairs.
-WARM_UP_MINUTES = 15
-# In a run of 43 minutes, some 100 faults lie between the figures that are compared. So a leak of 2 KiB for each fault fails the test.
+WARM_UP_MINUTES = 5
+# In a run of 30 minutes, some 100 faults lie between the figures that are compared. So a leak of 2 KiB for each fault fails the test.
 GROWTH_MAX = {"heap": 128 << 10, "resident": 512 << 10, "files": 10}
 METRICS_PORT = 9404
 

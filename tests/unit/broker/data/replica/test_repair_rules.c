@@ -213,7 +213,7 @@ TEST(repair_rules, a_compacted_log_is_replaced_from_a_kafka_replica)
     CHECK(repair_choose(&c, &(struct repair_attempts){0}, &order, &source));
 }
 
-/* A match lacks the deleted records of a segment. But batches that contradict the manifest are never copied from Kafka. */
+/* REPAIR_MATCH fails if no replica has the deleted records of a segment. Kafka is copied then, but not after a wrong checksum. */
 TEST(repair_rules, a_segment_is_copied_from_kafka_unless_the_manifest_contradicts_it)
 {
     struct replica_facts kafka = facts_of_bits(2, 1);

@@ -27,7 +27,7 @@ enum {
      * own buffer. */
     SCRATCH_BYTES = 16 * 1024,
     POOL_MAX = 256,         /* how many finished requests a loop keeps for reuse */
-    POOL_UNUSED_MS = 10000, /* a kept request is freed once it hasn't been reused for this long */
+    POOL_UNUSED_MS = 10000, /* a kept request or frame buffer is freed if it isn't reused for this long */
     POOL_BYTES_MAX = 4096,  /* the largest frame and response buffers that a kept request retains */
     /* How many buffers of large frames a loop keeps for reuse while it has connections. */
     KEPT_MAX = 32,
@@ -165,7 +165,10 @@ struct net {
     struct response_queue response_queue;
     struct list pool; /* finished requests for reuse, the last one freed first */
     int n_pool;
-    struct bytes kept[KEPT_MAX];
+    struct kept_frame {
+        struct bytes buf;
+        int64_t kept_at;
+    } kept[KEPT_MAX]; /* buffers of large frames for reuse, the one that has waited longest first */
     int n_kept;
     size_t kept_bytes;
     struct net_counts counts;

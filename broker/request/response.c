@@ -25,6 +25,28 @@ static void arena_trim(struct arena *a)
         arena_drop(a);
 }
 
+static bool is_unused_for_long(const struct net *net, int64_t kept_at)
+{
+    return loop_now(net->loop) - kept_at >= POOL_UNUSED_MS * (int64_t)NS_PER_MS;
+}
+
+static struct bytes take_kept_frame(struct net *net, int i)
+{
+    const struct bytes buf = net->kept[i].buf;
+
+    net->kept_bytes -= buf.capacity;
+    net->n_kept--;
+    memmove(&net->kept[i], &net->kept[i + 1], (size_t)(net->n_kept - i) * sizeof(*net->kept));
+    return buf;
+}
+
+static void drop_oldest_kept_frame(struct net *net)
+{
+    struct bytes buf = take_kept_frame(net, 0);
+
+    bytes_drop(&buf);
+}
+
 /* Buffers of large frames are reused, because the kernel would clear new ones. */
 static void allocate_frame_buffer(struct net_request *q, size_t len)
 {
@@ -33,12 +55,10 @@ static void allocate_frame_buffer(struct net_request *q, size_t len)
         len > POOL_BYTES_MAX ? (size_t)1 << (60 - __builtin_clzll(len)) : 1; /* at most an eighth is unused */
 
     for (int i = net->n_kept - 1; i >= 0 && len > POOL_BYTES_MAX && len > q->buf.capacity; i--) {
-        if (net->kept[i].capacity < len || net->kept[i].capacity / 16 > len)
+        if (net->kept[i].buf.capacity < len || net->kept[i].buf.capacity / 16 > len)
             continue;
         bytes_drop(&q->buf);
-        q->buf = net->kept[i];
-        net->kept_bytes -= q->buf.capacity;
-        net->kept[i] = net->kept[--net->n_kept];
+        q->buf = take_kept_frame(net, i);
     }
     if (len > q->buf.capacity)
         bytes_drop(&q->buf); /* its content isn't needed when it grows */
@@ -46,24 +66,26 @@ static void allocate_frame_buffer(struct net_request *q, size_t len)
     q->r.frame = slice_of(q->buf.p, len);
 }
 
+/* Also frees the buffers that no request has needed lately. Otherwise a loop would keep the buffers of its busiest moment for ever. */
 static void keep_frame_buffer_for_reuse(struct net_request *q)
 {
     struct net *net = q->net;
 
+    while (net->n_kept > 0 && is_unused_for_long(net, net->kept[0].kept_at))
+        drop_oldest_kept_frame(net);
     if (q->buf.capacity <= POOL_BYTES_MAX || net->n_kept == KEPT_MAX ||
         net->kept_bytes + q->buf.capacity > KEPT_BYTES_MAX)
         return;
     q->buf.len = 0;
     net->kept_bytes += q->buf.capacity;
-    net->kept[net->n_kept++] = q->buf;
+    net->kept[net->n_kept++] = (struct kept_frame){.buf = q->buf, .kept_at = loop_now(net->loop)};
     bytes_init(&q->buf, net->heap);
 }
 
 void net_forget_frames(struct net *net)
 {
     while (net->n_kept > 0)
-        bytes_drop(&net->kept[--net->n_kept]);
-    net->kept_bytes = 0;
+        drop_oldest_kept_frame(net);
 }
 
 struct net_request *request_new(struct net *net, size_t frame_bytes)
@@ -146,7 +168,7 @@ static void keep_request_for_reuse(struct net_request *q)
     for (net->n_pool++;; net->n_pool--) {
         struct net_request *oldest = list_last(&net->pool, struct net_request, r.link);
 
-        if (net->n_pool <= POOL_MAX && q->pooled_at - oldest->pooled_at < POOL_UNUSED_MS * (int64_t)NS_PER_MS)
+        if (net->n_pool <= POOL_MAX && !is_unused_for_long(net, oldest->pooled_at))
             return;
         list_remove(&oldest->r.link);
         request_drop(oldest);

@@ -138,6 +138,32 @@ TEST(net, the_buffer_of_a_large_request_is_reused)
     net_world_drop(w);
 }
 
+/* After a burst of large requests, their buffers are freed although the connection stays open. */
+TEST(net, unused_buffers_of_large_requests_are_freed)
+{
+    enum { LARGE = 30000 };
+    static const struct {
+        int count;
+        size_t bytes;
+    } steps[] = {{1, 3}, {8, LARGE}, {1, 3}};
+    struct net_world *w = net_world_new(41);
+    struct raw *r = raw_dial(w, 2);
+    size_t used[3];
+
+    for (int i = 0, n = 0; i < 3; i++) {
+        send_frames(r, steps[i].count, steps[i].bytes);
+        net_world_run(w, 100);
+        while (n < w->n_held)
+            net_world_respond(w, n++);
+        net_world_run(w, 20000);
+        used[i] = heap_used(io_heap(w->io));
+    }
+    CHECK(used[1] > used[0] + 8 * LARGE);
+    CHECK(used[2] < used[0] + LARGE);
+    raw_free(r);
+    net_world_drop(w);
+}
+
 /* Requests that have piled up once don't keep their memory. */
 TEST(net, unused_requests_are_freed)
 {

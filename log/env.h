@@ -14,7 +14,7 @@ struct log_env_config {
     struct io *io;
     struct codec_cache *codecs;
     int files_max;       /* the most file descriptors to keep open; at least SEGMENT_FILES */
-    int index_pages_max; /* the most index pages to cache; a page has 4 KB */
+    int index_pages_max; /* the most index pages to cache; a page has at most 4 KB */
     int64_t producer_expiration_ms;
     /* Memory limit for the producer state of all logs together, or 0 for no limit. producers/owners.c divides
      * this memory among users. */

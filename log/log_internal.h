@@ -26,7 +26,10 @@ struct log_file {
     int64_t used_ms;
 };
 
-/* A cached page of a .index or .timeindex file. It holds only whole index entries ("rows"). */
+enum { INDEX_PAGE_BYTES = 4096 };
+
+/* A cached page of a .index or .timeindex file. It holds only whole index entries ("rows"). The last page of
+ * a file takes only the memory that its rows need: for example, the index of a segment of 40 KB has 80 bytes. */
 struct index_page {
     struct list link;        /* env->pages, least recently used first */
     struct index_page *next; /* next page of the same segment, most recently used first */
@@ -34,7 +37,7 @@ struct index_page {
     enum segment_file kind;
     uint32_t number;
     uint32_t rows;
-    uint8_t bytes[4096];
+    uint8_t bytes[];
 };
 
 struct log_env {

@@ -11,7 +11,7 @@ static uint32_t row_size(enum segment_file kind)
 
 static uint32_t rows_per_page(enum segment_file kind)
 {
-    return (uint32_t)sizeof((struct index_page *)0)->bytes / row_size(kind);
+    return INDEX_PAGE_BYTES / row_size(kind);
 }
 
 static uint32_t row_count(const struct segment *s, enum segment_file kind)
@@ -74,21 +74,20 @@ static enum err page_load(struct segment *s, enum segment_file kind, uint32_t nu
     struct log_env *env = s->log->env;
     struct index_page *page;
     struct file *file;
+    uint8_t bytes[INDEX_PAGE_BYTES];
     size_t got;
     enum err err = segment_file(s, kind, &file);
 
+    if (!err)
+        err = cold_read(s, kind, file, (int64_t)number * rows_per_page(kind) * row_size(kind), bytes,
+                        (size_t)rows_per_page(kind) * row_size(kind), &got);
     if (err)
         return err;
-    page = heap_alloc(env->heap, sizeof *page);
+    page = heap_alloc(env->heap, sizeof *page + got);
+    memcpy(page->bytes, bytes, got);
     page->segment = s;
     page->kind = kind;
     page->number = number;
-    err = cold_read(s, kind, file, (int64_t)number * rows_per_page(kind) * row_size(kind), page->bytes,
-                    (size_t)rows_per_page(kind) * row_size(kind), &got);
-    if (err) {
-        heap_free(env->heap, page);
-        return err;
-    }
     env->counters.index_reads++;
     page->rows = (uint32_t)got / row_size(kind);
     page->next = s->pages;

@@ -57,6 +57,30 @@ static struct log_range read_batches(struct log_world *w, int first, int end)
     return range;
 }
 
+/* ---- cached pages of the index ---- */
+
+static void read_small_segment(struct run *r)
+{
+    struct log_world *w = &r->w;
+
+    w->config.segment_bytes = 2000;
+    CHECK_OK(world_start(w, r->io));
+    append_n(w, 100);
+    const size_t before = heap_used(io_heap(w->io));
+    const uint64_t pages_before = log_env_counters(w->env)->index_reads;
+
+    (void)read_batches(w, 5, 6);
+    CHECK_EQ(log_env_counters(w->env)->index_reads, pages_before + 1);
+    CHECK(heap_used(io_heap(w->io)) < before + 1000);
+    CHECK_OK(world_stop(w));
+}
+
+/* The cached index of a small segment takes only the memory that its entries need, and not a whole page. */
+TEST(read, a_small_index_takes_little_memory)
+{
+    on_disk_loop(read_small_segment);
+}
+
 /* ---- recent batches ---- */
 
 static void read_recent_batches(struct run *r)

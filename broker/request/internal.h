@@ -168,7 +168,7 @@ struct net {
     struct kept_frame {
         struct bytes buf;
         int64_t kept_at;
-    } kept[KEPT_MAX]; /* buffers of large frames for reuse, the one that has waited longest first */
+    } kept[KEPT_MAX]; /* unused buffers of large frames, in the order of kept_at */
     int n_kept;
     size_t kept_bytes;
     struct net_counts counts;

@@ -66,7 +66,8 @@ static void allocate_frame_buffer(struct net_request *q, size_t len)
     q->r.frame = slice_of(q->buf.p, len);
 }
 
-/* Also frees the buffers that no request has needed lately. Otherwise a loop would keep the buffers of its busiest moment for ever. */
+/* Keeps the request's frame buffer if that buffer is large, and frees the kept buffers that have been unused for POOL_UNUSED_MS.
+ * Otherwise a loop would keep the buffers of its busiest moment for ever. */
 static void keep_frame_buffer_for_reuse(struct net_request *q)
 {
     struct net *net = q->net;

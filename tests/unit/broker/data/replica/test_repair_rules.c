@@ -213,7 +213,8 @@ TEST(repair_rules, a_compacted_log_is_replaced_from_a_kafka_replica)
     CHECK(repair_choose(&c, &(struct repair_attempts){0}, &order, &source));
 }
 
-/* REPAIR_MATCH fails if no replica has the deleted records of a segment. Kafka is copied then, but not after a wrong checksum. */
+/* REPAIR_MATCH fails if no replica has the deleted records of a segment. The broker then copies the segment from a replica that runs Kafka.
+ * But the broker doesn't do so if that replica's batches have already failed to match the manifest's checksum. */
 TEST(repair_rules, a_segment_is_copied_from_kafka_unless_the_manifest_contradicts_it)
 {
     struct replica_facts kafka = facts_of_bits(2, 1);

@@ -224,6 +224,10 @@ bool sql_writer_commit(struct sql_writer *w, struct sql_error *e);
 /* Returns the partition and offset of the record of the last sql_writer_send(). Call it after a commit. */
 struct sql_offset sql_writer_last_written(const struct sql_writer *w);
 void sql_writer_close(struct sql_writer *w); /* Aborts an open transaction. `w` may be NULL. */
+/* The producer of a closed writer may be kept for the same user's next writer. This function closes one kept
+ * producer that has been unused for two minutes, if there is one. A server calls it several times a second,
+ * so that users who have left cost nothing. */
+void sql_cluster_expire_producer(struct sql_cluster *c);
 
 /* ---- groups ---- */
 

@@ -158,6 +158,7 @@ static void watch_cluster(struct server *s, const struct sql_service *service)
         struct sql_error e = {0};
 
         s->routes.runs_queries = sql_service_is_healthy(service);
+        sql_cluster_expire_producer(s->options->cluster);
         if (began_ms >= memory_due_ms) { /* otherwise malloc keeps the memory of finished queries */
             io_return_free_memory();
             memory_due_ms = began_ms + RETURN_MEMORY_MS;

@@ -2,14 +2,17 @@
  * those of another.
  *
  * Each producer leaves its id in the partitions that it writes to, for a day. So a writer without transactions is kept after it is closed,
- * if it has no error and no record under way, and the next sql_writer_open() for the same payer takes it again, on any thread. */
+ * if it has no error and no record under way, and the next sql_writer_open() for the same payer takes it again, on any thread.
+ *
+ * But an idle producer is expensive: with three brokers and TLS it has five threads, 11 descriptors and 450 KiB. So an idle writer is freed
+ * after IDLE_MS. That is long enough for a job that inserts once a minute to keep its producer id. */
 #include "base/containers/list.h"
 #include "base/text/text.h"
 #include "tools/console/program/sql_cluster.h"
 #include <pthread.h>
 
 enum { SLICE_MS = 500, ABORT_MS = 2000, TIMEOUT_MS = 30000, POLL_RECORDS = 1024 };
-enum { IDLE_MAX = 64, IDLE_MS = 3600 * 1000 };
+enum { IDLE_MAX = 64, IDLE_MS = 120 * 1000 };
 
 struct sql_idle_writers {
     struct heap *heap;
@@ -205,11 +208,30 @@ static struct sql_writer *take_idle_writer(struct sql_cluster *c)
     return w;
 }
 
+/* Frees the writer that has been idle longest, if that writer has expired or too many writers are idle. */
+static void free_surplus_writer(struct sql_idle_writers *idle)
+{
+    struct sql_writer *surplus = NULL;
+
+    pthread_mutex_lock(&idle->lock);
+    struct sql_writer *oldest = list_last(&idle->writers, struct sql_writer, link);
+
+    if (oldest && (idle->n > IDLE_MAX || console_now_us() - oldest->idle_since_us > IDLE_MS * 1000ll))
+        surplus = remove_idle_writer(idle, oldest);
+    pthread_mutex_unlock(&idle->lock);
+    if (surplus)
+        free_writer(surplus);
+}
+
+void sql_cluster_expire_producer(struct sql_cluster *c)
+{
+    free_surplus_writer(c->idle_writers);
+}
+
 /* The next user looks its topics up again, because a topic may have more partitions by then. */
 static void keep_idle_writer(struct sql_writer *w)
 {
     struct sql_idle_writers *idle = w->cluster->idle_writers;
-    struct sql_writer *surplus = NULL;
 
     forget_topics(w);
     w->cluster = NULL;
@@ -217,13 +239,9 @@ static void keep_idle_writer(struct sql_writer *w)
     w->idle_since_us = console_now_us();
     pthread_mutex_lock(&idle->lock);
     list_add_first(&idle->writers, &w->link);
-    struct sql_writer *oldest = list_last(&idle->writers, struct sql_writer, link);
-
-    if (++idle->n > IDLE_MAX || w->idle_since_us - oldest->idle_since_us > IDLE_MS * 1000ll)
-        surplus = remove_idle_writer(idle, oldest);
+    idle->n++;
     pthread_mutex_unlock(&idle->lock);
-    if (surplus)
-        free_writer(surplus);
+    free_surplus_writer(idle);
 }
 
 struct sql_idle_writers *sql_idle_writers_new(struct heap *heap)

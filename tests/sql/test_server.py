@@ -404,3 +404,19 @@ def test_a_server_returns_the_memory_of_a_finished_query(broker, tmp_path):
     assert Caller(server).rows("SELECT COUNT(*) FROM large;") == [[200_000]]
     until("the server has shrunk again", lambda: server.memory() < before + (4 << 20), state=lambda: (before, server.memory()))
     server.stop()
+
+
+@pytest.mark.soak
+def test_a_server_closes_a_producer_that_nobody_has_used_for_two_minutes(broker, tmp_path):
+    """A producer has threads and connections. The server closes it although no further statement comes."""
+    create_topic(broker, "rare", [{"n": 0}])
+    server = Server(tmp_path, broker, "--service-id", "rare_")
+    api = Caller(server)
+    api.ksql("CREATE STREAM rare (n INT) WITH (kafka_topic='rare', value_format='JSON');")
+    until("the server has a producer of its own for its status, and so won't take the INSERT's",
+          lambda: api.rows("SELECT COUNT(*) FROM `_weir-sql-rare_-status`;") != [[0]], ignore=AssertionError)
+    before = server.open_files()
+    api.ksql("INSERT INTO rare VALUES (1);")
+    assert server.open_files() > before
+    until("the producer's connections are closed", lambda: server.open_files() <= before, 120 + LIMIT, state=server.open_files)
+    server.stop()

@@ -15,14 +15,12 @@
 enum {
     RECORD = 16 * 1024,                  /* the most that one TLS record holds */
     RECORD_BUFFER_BYTES = RECORD + 1024, /* with the record's header and authentication tag */
-    READ_BUFFER_BYTES = 64 * 1024,
     CONTROL_BYTES_MAX = 4096, /* the limit on unsent TLS control messages for a peer that doesn't read */
 };
 
 struct tls_link {
     struct stream *stream;
     const struct sock_ops *ops; /* the owner's */
-    struct stream_buffers *buffers;
     struct pool_queue *handshakes, *file_reads;
     struct heap *heap;
     struct tls *tls;
@@ -140,19 +138,18 @@ static void skip_encrypted_parts(struct tls_link *l)
     }
 }
 
-/* Encrypts the next record. Small parts are copied together; a large one is encrypted without a copy. */
-static void encrypt_next_record(struct tls_link *l)
+/* Encrypts the next record. Small parts are copied together; a large one is encrypted without a copy.
+ * It isn't inlined, so that its buffer is off the stack when link_flush() sends. */
+__attribute__((noinline)) static void encrypt_next_record(struct tls_link *l)
 {
     const struct part *p = &l->head->v[l->part];
-    struct slice record = SLICE_NULL;
+    uint8_t copied[RECORD];
+    struct slice record = slice_of(copied, 0);
 
     if (!p->file && p->mem.len - l->off >= RECORD) {
         record = slice_of(p->mem.p + l->off, RECORD);
         l->off += RECORD;
     } else {
-        if (!l->buffers->plain)
-            l->buffers->plain = heap_resize(l->buffers->heap, NULL, RECORD);
-        record.p = l->buffers->plain;
         while (l->head && record.len < RECORD) {
             size_t n = part_copy(l, &l->head->v[l->part], record.p + record.len, RECORD - record.len);
 
@@ -277,11 +274,9 @@ static struct slice link_get_buffer(struct sock *s)
         l->stalled = buffer.len == 0;
         if (l->stalled || l->closing)
             return SLICE_NULL;
-        want = buffer.len >= RECORD ? READ_BUFFER_BYTES : RECORD_BUFFER_BYTES;
+        want = buffer.len >= RECORD ? LOOP_READ_BUFFER_BYTES : RECORD_BUFFER_BYTES;
     }
-    if (!l->buffers->in)
-        l->buffers->in = heap_resize(l->buffers->heap, NULL, READ_BUFFER_BYTES);
-    return slice_of(l->buffers->in, want);
+    return slice_of(loop_read_buffer(s->loop), want);
 }
 
 static void keep_unread(struct tls_link *l, struct slice bytes)
@@ -298,7 +293,7 @@ static void start_handshake_step(struct tls_link *l);
 static void on_ciphertext_received(struct sock *s, size_t len)
 {
     struct tls_link *l = link_from_sock(s);
-    struct slice in = slice_of(l->buffers->in, len);
+    struct slice in = slice_of(loop_read_buffer(s->loop), len);
     size_t rest;
 
     l->heard = true;
@@ -435,7 +430,6 @@ static void link_new(struct stream *s, const struct sock_ops *ops, const struct 
 
     l->stream = s;
     l->ops = ops;
-    l->buffers = how->buffers;
     l->handshakes = how->handshakes;
     l->file_reads = how->file_reads;
     l->handshake = TLS_MORE;
@@ -480,10 +474,8 @@ bool stream_move_out(struct stream *s, int *ticket)
     return true;
 }
 
-void stream_move_in(struct stream *s, struct loop *loop, int ticket, struct stream_buffers *buffers)
+void stream_move_in(struct stream *s, struct loop *loop, int ticket)
 {
-    if (s->tls)
-        s->tls->buffers = buffers;
     sock_adopt(loop, &s->sock, s->sock.ops, ticket);
 }
 
@@ -568,11 +560,4 @@ enum tls_fault stream_tls_fault(const struct stream *s)
 bool stream_peer_name(const struct stream *s, struct bytes *to)
 {
     return s->tls && tls_peer_name(s->tls->tls, to);
-}
-
-void stream_buffers_drop(struct stream_buffers *b)
-{
-    heap_free(b->heap, b->in);
-    heap_free(b->heap, b->plain);
-    b->in = b->plain = NULL;
 }

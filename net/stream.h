@@ -28,15 +28,6 @@ struct stream {
     struct tls_link *tls; /* NULL if the stream doesn't use TLS */
 };
 
-/* Buffers that several TLS connections on one event loop share. The buffers are allocated when the first
- * connection needs them. */
-struct stream_buffers {
-    struct heap *heap;
-    uint8_t *in;
-    uint8_t *plain;
-};
-void stream_buffers_drop(struct stream_buffers *b);
-
 struct stream_tls {
     /* The TLS context, or NULL for plain text. The stream takes its own reference. */
     struct tls_context *context;
@@ -44,7 +35,6 @@ struct stream_tls {
      * string. NULL for a server. */
     const char *host;
     struct io *io;
-    struct stream_buffers *buffers;
     struct pool_queue *handshakes;
     /* The pool's queue for reading files that are to be sent. NULL if the stream sends no files. */
     struct pool_queue *file_reads;
@@ -59,7 +49,7 @@ void stream_dial(struct stream *s, struct loop *loop, const struct sock_ops *ops
  * can't move now, such as during a send. Then call stream_move_in() with that ticket, and
  * stream_resume_reading(), on the new loop. If the stream has no TLS, ops->open() is called again. */
 bool stream_move_out(struct stream *s, int *ticket);
-void stream_move_in(struct stream *s, struct loop *loop, int ticket, struct stream_buffers *buffers);
+void stream_move_in(struct stream *s, struct loop *loop, int ticket);
 void stream_send(struct stream *s, struct out *out);
 void stream_resume_reading(struct stream *s);
 void stream_close(struct stream *s);

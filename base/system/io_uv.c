@@ -232,8 +232,12 @@ void io_uv_drop(struct io *io)
         ASSERT(loop->stopping);
         ASSERT(pthread_join(loop->thread, NULL) == 0);
     }
-    list_each_safe (it, &io->loops)
-        heap_free(heap, container_of(it, struct loop, link));
+    list_each_safe (it, &io->loops) {
+        struct loop *loop = container_of(it, struct loop, link);
+
+        heap_free(heap, loop->read_buffer);
+        heap_free(heap, loop);
+    }
     if (io->scheduler)
         scheduler_drop(io->scheduler, heap);
     for (int i = 0; i < io->tickets.n; i++)

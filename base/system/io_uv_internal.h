@@ -130,7 +130,8 @@ struct loop {
     /* The remaining fields are for sockets, so the loops of the kind DISK, which own no sockets, don't use
      * them. */
     uv_loop_t uv;
-    bool is_wakeable; /* true if the loop sleeps in libuv, and so uses wake_poll and wake_timer */
+    uint8_t *read_buffer; /* NULL until loop_read_buffer() is called */
+    bool is_wakeable;     /* true if the loop sleeps in libuv, and so uses wake_poll and wake_timer */
     uv_poll_t wake_poll;
     uv_timer_t wake_timer;
     /* True if the loop must run libuv's poll before it sleeps: its sockets may have more events, or libuv has

@@ -39,6 +39,14 @@ int64_t loop_now(const struct loop *loop)
     return loop->now;
 }
 
+uint8_t *loop_read_buffer(struct loop *loop)
+{
+    ASSERT(loop == current);
+    if (!loop->read_buffer)
+        loop->read_buffer = heap_resize(loop->io->heap, NULL, LOOP_READ_BUFFER_BYTES);
+    return loop->read_buffer;
+}
+
 int64_t loop_clock(const struct loop *loop)
 {
     return clock_ns();

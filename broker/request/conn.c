@@ -467,7 +467,6 @@ static void conn_unlink(struct conn *c)
     timer_stop(&net->idle);
     net_forget_frames(net);
     long_drop_cached(net);
-    stream_buffers_drop(&net->tls_buffers);
 }
 
 static void on_conn_closed(struct sock *s, enum err why)
@@ -513,7 +512,6 @@ void conn_adopt(struct msg *msg)
     struct net *net = c->net;
     struct stream_tls tls = {.context = c->security ? c->security->tls : NULL,
                              .io = net->io,
-                             .buffers = &net->tls_buffers,
                              .handshakes = &net->handshakes[c->net_listener->between_brokers],
                              .file_reads = &net->tls_file_reads};
 
@@ -549,7 +547,7 @@ void conn_enter_loop(struct conn *c, struct net *net, struct slice unread)
     c->net = net;
     c->load_generation = 0;
     conn_link(c);
-    stream_move_in(&c->stream, c->net->loop, c->ticket, &c->net->tls_buffers);
+    stream_move_in(&c->stream, c->net->loop, c->ticket);
     stash_unparsed_bytes(c, unread);
     conn_resume(c);
 }
@@ -744,7 +742,6 @@ struct net *net_new(struct net_shared *s, struct net_loop *loop)
     list_init(&net->conns);
     list_init(&net->transfers);
     list_init(&net->pool);
-    net->tls_buffers.heap = s->heap;
     pool_queue_init(&net->tls_file_reads, s->node->pool, TLS_FILE_READS);
     logins_init(net);
     audit_backlog_init(&net->audit);

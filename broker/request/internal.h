@@ -176,7 +176,6 @@ struct net {
     struct load_meter client_load, partition_load;
     bool stopping;
     struct msg *stopped;
-    struct stream_buffers tls_buffers;
     struct pending_conns unauthenticated; /* connections that haven't logged in yet */
     /* Connections beyond a listener's limit, which stay only if they come from nodes (nodes.c). */
     struct pending_conns trials;

@@ -424,7 +424,6 @@ static void client_free(struct client *c)
     timer_stop(&c->timer);
     timer_stop(&c->bootstrap.timer);
     vector_drop(c->heap, &c->bootstrap.servers);
-    stream_buffers_drop(&c->tls_buffers);
     client_security_unref(c->o.security);
     heap_free(c->heap, c->bootstrap_text);
     heap_free(c->heap, c->client_id);
@@ -541,7 +540,6 @@ enum err client_new(const struct client_options *options, struct client **out)
     io_random(options->io, &seed, sizeof(seed));
     c->heap = h;
     c->o = *options;
-    c->tls_buffers.heap = h;
     (void)client_security_ref(c->o.security);
     c->bootstrap_text = heap_str(h, SLICE(options->bootstrap ? options->bootstrap : ""));
     c->client_id = heap_str(h, SLICE(options->client_id));

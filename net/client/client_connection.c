@@ -460,11 +460,8 @@ static void peer_dial(struct peer *p, const struct addr *to)
         timer_set(o->net, &p->skip_address, loop_now(o->net) + SKIP_ADDRESS_MS * NS_PER_MS);
     if (is_named_node(p))
         limit_wait_for_node(p);
-    tls = (struct stream_tls){.context = client_security_tls(o->security),
-                              .host = p->host,
-                              .io = o->io,
-                              .buffers = &p->client->tls_buffers,
-                              .handshakes = o->dialing};
+    tls = (struct stream_tls){
+        .context = client_security_tls(o->security), .host = p->host, .io = o->io, .handshakes = o->dialing};
     stream_dial(&p->stream, o->net, &peer_ops, to, &tls);
 }
 

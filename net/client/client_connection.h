@@ -147,7 +147,6 @@ struct client {
     bool closing;
     void (*closed)(void *arg);
     void *closed_arg;
-    struct stream_buffers tls_buffers;
     const char *why; /* the text that client_error_text() returns */
     uint8_t scratch[RESPONSE_SMALL_MAX];
 };

@@ -78,7 +78,6 @@ struct http {
     struct listener listener;
     bool listens;
     struct stream_tls tls;
-    struct stream_buffers tls_buffers;
     struct pool_queue handshakes;
     /* All connections, in the order in which they began to wait for their current request. */
     struct list conns;

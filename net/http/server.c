@@ -94,7 +94,6 @@ static void free_conn_if_unused(struct http_conn *c)
     ASSERT((h->n_places == 0) == list_empty(&h->conns));
     if (h->n_places > 0)
         return;
-    stream_buffers_drop(&h->tls_buffers);
     if (h->stopped)
         loop_return(h->stopped);
 }
@@ -628,8 +627,7 @@ struct http *http_new(struct io *io, struct loop *loop, const struct http_option
                        .loop = loop,
                        .heap = io_heap(io),
                        .listener = {.arrived = on_conn_arrived, .waits_for_data = options->waits_for_data},
-                       .tls = {.io = io, .buffers = &h->tls_buffers, .handshakes = &h->handshakes},
-                       .tls_buffers = {.heap = io_heap(io)}};
+                       .tls = {.io = io, .handshakes = &h->handshakes}};
     if (options->pool)
         pool_queue_init(&h->handshakes, options->pool, 1);
     list_init(&h->conns);

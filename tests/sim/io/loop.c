@@ -309,6 +309,14 @@ int64_t loop_now(const struct loop *l)
     return l->now;
 }
 
+uint8_t *loop_read_buffer(struct loop *l)
+{
+    ASSERT(l->io->s->cur == l);
+    if (!l->read_buffer)
+        l->read_buffer = sim_alloc(LOOP_READ_BUFFER_BYTES);
+    return l->read_buffer;
+}
+
 int64_t loop_clock(const struct loop *l)
 {
     ASSERT(l->io->s->cur == l);

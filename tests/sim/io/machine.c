@@ -185,6 +185,7 @@ void sim_drop(struct sim *s)
         struct io *io = container_of(it, struct io, link);
         list_each_safe (l, &io->loops) {
             free(container_of(l, struct loop, link)->alarms);
+            free(container_of(l, struct loop, link)->read_buffer);
             free(container_of(l, struct loop, link));
         }
         free(io);

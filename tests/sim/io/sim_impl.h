@@ -152,6 +152,7 @@ struct loop {
     int n_alarms, alarms_capacity;
     struct list tasks; /* callbacks of sockets and of sim_call */
     int n_socks;       /* sockets and listeners that are open */
+    uint8_t *read_buffer;
     struct fiber *fiber;
     struct task *running; /* what the fiber is to run */
     struct msg *stop_call;

@@ -179,6 +179,18 @@ TEST(tls, a_certificate_names_the_principal)
     secure_drop(s);
 }
 
+/* A broker has several clients on each loop, so a client has no TLS buffers of its own. The simulator keeps the loop's buffer outside the heap. */
+TEST(tls, an_idle_client_has_no_buffer_for_reading)
+{
+    struct secure *s = secure_new(1, "SSL", DAY_S, "10.0.0.1");
+
+    s->n_topics = 0;
+    secure_run(s, 200);
+    CHECK_OK(s->calls[0]->err);
+    CHECK(heap_used(io_heap(s->io)) < 32 * 1024);
+    secure_drop(s);
+}
+
 /* A handshake waits in the pool, not on the connection's loop. The listener may close the connection meanwhile, and frees it afterwards. */
 TEST(tls, a_connection_is_closed_while_its_handshake_waits)
 {

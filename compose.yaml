@@ -13,7 +13,7 @@
 name: weir
 
 x-container: &container
-  image: weir:0.4.0
+  image: weir:0.5.0
   pull_policy: never # weir1 builds it for all
   restart: unless-stopped
   read_only: true

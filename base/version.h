@@ -1,4 +1,4 @@
 /* The version of this build, as nodes and tools report it. */
 #pragma once
 
-#define WEIR_VERSION_TEXT "0.4.0"
+#define WEIR_VERSION_TEXT "0.5.0"

@@ -155,6 +155,7 @@ static void update_follower(const struct replication *r, struct replica *f, cons
             COVER(restarted_follower_catches_up_again);
         f->caught_up_ms = INT64_MIN / 2;
         f->leader_end = INT64_MAX;
+        f->dropped_at = -1;
     }
     if (removed_by_controller && now->active) {
         COVER(controller_removes_a_running_follower);
@@ -187,6 +188,7 @@ static void update_followers(struct replication *r, struct heap *h, const struct
                                                       .broker_epoch = -1,
                                                       .end = -1,
                                                       .start = -1,
+                                                      .dropped_at = -1,
                                                       .leader_end = INT64_MAX,
                                                       .caught_up_ms = now->in_isr ? now_ms : INT64_MIN / 2};
         update_follower(r, &v[i], now, now_ms);
@@ -302,11 +304,18 @@ bool replication_confirm_end(struct replication *r, int64_t offset, int64_t vali
 
 /* ---- the ISR ---- */
 
+/* The second half of rule 4. A follower that stands still holds the high watermark at its own end, so it has always reached the high
+ * watermark. Without this rule it would join the ISR, and be dropped for its lag, over and over. */
+static bool stands_still(const struct replication *r, const struct replica *f, int64_t now_ms)
+{
+    return f->end == f->dropped_at && !is_caught_up(r, f, now_ms);
+}
+
 static bool belongs_in_isr(const struct replication *r, const struct replica *f, int64_t now_ms)
 {
     if (f->in_isr)
         return is_caught_up(r, f, now_ms);
-    return may_join_isr(f) && f->end >= r->hw && f->end >= r->epoch_start;
+    return may_join_isr(f) && f->end >= r->hw && f->end >= r->epoch_start && !stands_still(r, f, now_ms);
 }
 
 /* Rule 8. */
@@ -344,6 +353,8 @@ bool replication_propose_isr(struct replication *r, int64_t now_ms)
             now_ms < f->retry_ms || (f->is_barred && !f->in_isr) ? f->in_isr : belongs_in_isr(r, f, now_ms);
         r->proposing |= f->proposed != f->in_isr;
         f->released &= !f->proposed;
+        if (f->in_isr && !f->proposed)
+            f->dropped_at = f->end;
     }
     r->proposing |= is_release_due(r, now_ms);
     if (r->proposing)

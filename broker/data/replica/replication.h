@@ -25,7 +25,8 @@
  *    over.
  * 4. A follower is proposed for the ISR only when it has reached the high watermark and the start of the
  *    leader's epoch. The process that fetched must still be the registered process: its broker epoch must be
- *    the one in the metadata image.
+ *    the one in the metadata image. A follower that the leader has dropped for its lag must also have copied
+ *    something since. So a follower that stands still, for whatever reason, causes no further proposals.
  * 5. The high watermark stands still while the ISR is below min.insync.replicas, and while the leader owes
  *    its epoch.
  * 6. A follower that the controller has removed from the ISR, or refused to add, is probably unhealthy
@@ -74,6 +75,8 @@ struct replica {
     int64_t leader_end;   /* the leader's log end offset at the time of the follower's last fetch */
     int64_t fetched_ms;   /* the time of the follower's last fetch */
     int64_t caught_up_ms; /* when the follower last had all records of the leader */
+    /* The follower's log end offset when the leader last proposed to drop it for its lag (rule 4), or -1. */
+    int64_t dropped_at;
     /* When the back-off ends that began when the controller removed this follower from the ISR, or refused to
      * add it (rule 6); 0 if there was no such back-off. */
     int64_t probation_ms;

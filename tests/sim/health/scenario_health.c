@@ -1,6 +1,8 @@
 /* A healthy cluster with the default timeouts takes records with acks=all, and each broker leads a partition. Then one broker's disk fills or
  * hangs, or the other brokers can't reach it. It must give way in time, and stay out of the way until the fault ends. In other seeds all
- * disks fill or become slow, and no partition may go back and forth. */
+ * disks fill or become slow, and no partition may go back and forth. In yet others, several brokers get a fault each, and the metadata log
+ * must stand still while those faults last. */
+#include "broker/node/reports.h"
 #include "tests/sim/clients/caller.h"
 #include "tests/sim/damage/newest_metadata.h"
 #include "tests/sim/node/faults.h"
@@ -11,6 +13,8 @@
 
 enum { VOTERS = 3, BROKERS_MAX = 5, CLIENTS = 20, REPLICAS = 3 };
 enum { WRITE_EVERY_MS = 100, WATCHED_MS = 8000, HEALED_S = 40, NOTICED_MS = 10000 };
+/* With several faults, leaders must drop lagging followers themselves. A short replica.lag.time.max.ms keeps those seeds short. */
+enum { SHORT_LAG_MS = 4000, SETTLED_MS = NOTICED_MS + 3 * SHORT_LAG_MS };
 static const char TOPIC[] = "orders", METADATA_DIR[] = "/data/3";
 
 /* The longest time without an acknowledgement. A hang counts after log.dir.hang.timeout.ms, which is 3 s. */
@@ -30,6 +34,7 @@ struct world {
     struct sim *s;
     int n;                 /* brokers, and partitions */
     bool has_metadata_dir; /* apart from the log directory */
+    bool has_short_lag;    /* SHORT_LAG_MS */
     int controller;        /* the active one */
     struct weir_node *nodes[BROKERS_MAX + 1];
     struct writer writers[BROKERS_MAX * BROKERS_MAX];
@@ -160,6 +165,19 @@ static void check_moves(struct world *w, int moves_max)
     newest_metadata_drop(&m);
 }
 
+static void check_metadata_stands_still(struct world *w)
+{
+    int64_t before;
+
+    mark(w);
+    before = w->marked_offset;
+    run_for(w, WATCHED_MS);
+    mark(w);
+    SIM_CHECK(w->marked_offset == before,
+              "the faults stay the same, but the metadata log grows by %lld records",
+              (long long)(w->marked_offset - before));
+}
+
 static bool is_healthy(struct world *w)
 {
     struct newest_metadata m = newest_metadata_read(w->s);
@@ -246,6 +264,44 @@ static void all_disks_slow_down(struct world *w)
         fault_over(w->s, i);
 }
 
+static void report_damage(struct world *w, int broker, enum replica_damage damage)
+{
+    struct newest_metadata m = newest_metadata_read(w->s);
+    const struct uuid topic = model_topic(&m.model, TOPIC)->id;
+
+    for (int p = 0; p < w->n; p++)
+        if (has_node(newest_partition(&m, TOPIC, p)->replicas, broker))
+            report_replica_damage(w->nodes[broker]->node, (struct partition_id){topic, p}, damage);
+    newest_metadata_drop(&m);
+}
+
+/* Two or more brokers get a lasting fault or damaged replicas, so min.insync.replicas keeps unhealthy replicas in some ISRs. The metadata
+ * directories go on working, or else the metadata log would stand still for lack of a quorum. */
+static void several_brokers_are_unhealthy(struct world *w)
+{
+    static const enum lasting_kind kinds[] = {LASTING_FULL, LASTING_DIRECTORY_HANG, LASTING_CUT};
+    const int n_unhealthy = 2 + (int)sim_below(w->s, (uint64_t)w->n - 1);
+    const int first = (int)sim_below(w->s, (uint64_t)w->n);
+    struct lasting_fault faults[BROKERS_MAX] = {0};
+
+    tally_add(TALLY_health_several_faults, 1);
+    for (int i = 0; i < n_unhealthy; i++) {
+        const int broker = 1 + (first + i) % w->n;
+
+        if (sim_below(w->s, 4) == 0)
+            report_damage(w, broker, REPLICA_DAMAGED);
+        else
+            faults[i] = lasting_fault_begin(w->s, kinds[sim_below(w->s, 3)], broker, w->n);
+        run_for(w, (int64_t)sim_below(w->s, 2000));
+    }
+    run_for(w, SETTLED_MS);
+    check_metadata_stands_still(w);
+    for (int i = 0; i < n_unhealthy; i++) {
+        report_damage(w, 1 + (first + i) % w->n, REPLICA_WHOLE);
+        lasting_fault_end(w->s, &faults[i]);
+    }
+}
+
 /* ---- the scenario ---- */
 
 static void on_log_line(void *arg, int node, struct slice line)
@@ -269,10 +325,13 @@ static bool are_all_ready(void *arg)
 
 static void start_nodes(struct world *w)
 {
-    const char *const sets[] = {
-        "controller.quorum.voters=1@10.0.0.1:9093,2@10.0.0.2:9093,3@10.0.0.3:9093",
-        "leader.imbalance.check.interval.seconds=2", "log.flush.offset.checkpoint.interval.ms=1000",
-        sim_below(w->s, 2) ? "log.durable=true" : "log.durable=false", "metadata.log.dir=/data/3"};
+    const char *const sets[] = {"controller.quorum.voters=1@10.0.0.1:9093,2@10.0.0.2:9093,3@10.0.0.3:9093",
+                                "leader.imbalance.check.interval.seconds=2",
+                                "log.flush.offset.checkpoint.interval.ms=1000",
+                                w->has_short_lag ? "replica.lag.time.max.ms=4000"
+                                                 : "replica.lag.time.max.ms=30000",
+                                sim_below(w->s, 2) ? "log.durable=true" : "log.durable=false",
+                                "metadata.log.dir=/data/3"};
 
     for (int i = 1; i <= w->n; i++) {
         w->nodes[i] = weir_node_new_as(w->s, i, i <= VOTERS ? WEIR_NODE_BOTH : WEIR_NODE_BROKER, 1, sets,
@@ -286,7 +345,7 @@ static void start_nodes(struct world *w)
 
 void scenario_health(struct sim *s)
 {
-    enum { ALL_FULL = LASTING_KINDS, ALL_SLOW, TRIALS };
+    enum { ALL_FULL = LASTING_KINDS, ALL_SLOW, SEVERAL, TRIALS = SEVERAL + 2 };
     struct world *w = calloc(1, sizeof(*w));
     int trial = (int)sim_below(s, TRIALS);
 
@@ -294,7 +353,8 @@ void scenario_health(struct sim *s)
     w->n = VOTERS + (int)sim_below(s, BROKERS_MAX - VOTERS + 1);
     sim_calm(s);
     sim_log_hook_set(s, on_log_line, w);
-    w->has_metadata_dir = trial == ALL_SLOW || sim_below(s, 2);
+    w->has_metadata_dir = trial >= ALL_SLOW || sim_below(s, 2);
+    w->has_short_lag = trial >= SEVERAL;
     start_nodes(w);
     start_writers(w);
     await_health(w);
@@ -304,6 +364,8 @@ void scenario_health(struct sim *s)
         all_disks_fill(w);
     else if (trial == ALL_SLOW)
         all_disks_slow_down(w);
+    else if (trial >= SEVERAL)
+        several_brokers_are_unhealthy(w);
     else
         one_broker_is_unhealthy(w, (enum lasting_kind)trial);
     await_health(w);

@@ -500,3 +500,25 @@ TEST(replication, a_new_leader_counts_even_in_the_same_epoch)
     CHECK(replication_apply_state(&w.r, w.heap, &w.state, w.now_ms));
     fixture_drop(&w);
 }
+
+/* Followers that the leader has dropped for their lag stay out of the ISR while they copy nothing, although they have reached the high
+ * watermark. The first record that one of them copies lets it in again. */
+TEST(replication, a_follower_that_stands_still_does_not_rejoin)
+{
+    struct fixture w;
+    char text[8];
+
+    fixture_init(&w);
+    follower_fetch(&w, 2, 10);
+    follower_fetch(&w, 3, 10);
+    set_log_end(&w, 20);
+    w.now_ms = LAG_MS + 1;
+    CHECK_STR(proposal(&w, text), "1");
+    isr_decided(&w);
+    follower_fetch(&w, 2, 10);
+    follower_fetch(&w, 3, 10);
+    CHECK_STR(proposal(&w, text), "");
+    follower_fetch(&w, 3, 11);
+    CHECK_STR(proposal(&w, text), "13");
+    fixture_drop(&w);
+}

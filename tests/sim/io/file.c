@@ -79,6 +79,7 @@ static struct outcome call_on(struct io *io, const char *path, const char *what,
     int64_t at;
 
     h->file_calls++;
+    processor_charge(l, FILE_CALL_NS);
     world_event(s, what, io->node, l->id, h->file_calls);
     if (h->fail_at == h->file_calls) {
         outcome.crash = h->fault <= SIM_CRASH_POWER;
@@ -257,6 +258,7 @@ enum err file_read(struct file *f, int64_t at, void *to, size_t len, size_t *got
     if (outcome.err == E_OK) {
         *got = inode_read(f->ino, at, to, len);
         inode_page_set(f->ino, at, *got, PAGE_WARM);
+        processor_charge(disk_loop(f->io), (int64_t)*got * BYTE_NS);
     }
     return call_end(f->io, outcome, outcome.err);
 }
@@ -311,6 +313,7 @@ enum err file_write(struct file *f, int64_t at, const struct slice *v, int n)
 
     if (outcome.crash || outcome.err) /* a failed write stores a random prefix */
         len = (size_t)sim_below(f->io->s, len + 1);
+    processor_charge(disk_loop(f->io), (int64_t)len * BYTE_NS);
     world_event(f->io->s, "bytes", f->io->node, at, (int64_t)len);
     if (inode_failed(f->ino))
         return call_end(f->io, outcome, E_IO);

@@ -36,7 +36,7 @@ static void wake(struct loop *l, int64_t after)
 
     if (l->stopped || l->turn_due || l->in_callback || l->io->paused)
         return;
-    if (l->first || !list_empty(&l->tasks) || timer_due(l)) {
+    if (l->first || !list_empty(&l->tasks) || timer_due(l) || l->owed_ns > 0) {
         int64_t at = s->now + after;
         l->turn_due = true;
         world_at(s, at > l->free_at ? at : l->free_at, turn, l, 0);
@@ -108,7 +108,8 @@ static void callback_done(struct loop *l)
     struct sim *s = l->io->s;
 
     l->in_callback = false;
-    l->free_at = s->now + world_draw(s, s->opt.cost);
+    processor_charge(l, CALLBACK_NS);
+    l->free_at = s->now + world_draw(s, s->opt.cost) + processor_pay(l);
     if (l->stopping && l->n_socks == 0 && !l->first && list_empty(&l->tasks))
         stop_end(l);
     if (l->stopped && l->fiber) {
@@ -160,6 +161,11 @@ static void turn(struct sim *s, void *arg, int64_t n)
     l->turn_due = false;
     if (l->stopped || l->in_callback || l->io->paused)
         return;
+    if (l->owed_ns > 0) {
+        l->free_at = s->now + processor_pay(l);
+        wake(l, 0);
+        return;
+    }
     if (!l->first && list_empty(&l->tasks) && !timer_due(l)) { /* a timer was stopped */
         wake(l, 0);
         return;

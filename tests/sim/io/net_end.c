@@ -99,6 +99,7 @@ static bool out_copy(struct end *e, struct pipe *q, const struct part *part)
                             e->side == 0, slice_of(p, n));
         }
         queue_add(q, p, n);
+        processor_charge(e->loop, (int64_t)n * BYTE_NS);
         world_fold_bytes(e->conn->s, p, n);
         e->skip += n;
         e->sock->sent += (int64_t)n;
@@ -197,6 +198,7 @@ static void call_received(struct end *e)
     q->head += n;
     q->len -= n;
     q->here -= n;
+    processor_charge(e->loop, (int64_t)n * BYTE_NS);
     ack_send(e->conn, !e->side, n);
     world_event(e->conn->s, "received", e->node, (int64_t)e->conn->id, (int64_t)n);
     e->sock->ops->received(e->sock, n);

@@ -2,7 +2,8 @@
  * A connection has two ends and a pipe in each direction. A pipe's bytes are in one queue: first those in the receiver's kernel, then
  * those in flight, then those in the sender's kernel.
  * A connection is freed when both ends are gone and no event refers to it.
- * net_pipe.c moves the bytes, net_end.c has the ends and their callbacks, and net_dial.c opens connections. */
+ * net_pipe.c moves the bytes, net_end.c has the ends and their callbacks, net_dial.c opens connections, and net_queue.c has the
+ * links that connections share. */
 #pragma once
 #include "sim_impl.h"
 
@@ -13,6 +14,15 @@ enum end_state {
     END_CLOSING, /* after sock_close(): still sending queued data */
     END_ENDED,   /* only the final callbacks remain */
     END_GONE,    /* no socket refers to it */
+};
+
+/* What a sender knows of the queues on its way (net_queue.c). */
+struct congestion {
+    size_t window;    /* the most bytes in flight; 0: no segment has passed a queue yet */
+    size_t threshold; /* up to this size, the window doubles in each round trip; 0: nothing was lost yet */
+    int64_t recovers_until; /* a round trip after the window last shrank */
+    int timeouts;           /* retransmission timeouts in a row */
+    bool awaits_timeout;
 };
 
 struct pipe {
@@ -30,6 +40,7 @@ struct pipe {
     int64_t silent_since; /* since when the receiver's machine has been silent; -1: it isn't */
     int64_t stuck_since;  /* since when a partition has held something up; -1: it doesn't */
     bool lost;            /* the sender has timed out, so nothing more arrives */
+    struct congestion congestion;
 };
 
 struct end {
@@ -90,6 +101,14 @@ void send_segments(struct conn *c, int side);      /* sends what the window allo
 void ack_send(struct conn *c, int side, size_t n); /* acknowledges n bytes that this side sent */
 void reset_send(struct conn *c, int side);         /* sends a reset from this side to the other */
 void unanswered(struct conn *c, int side);         /* the peer of this side is gone */
+
+/* net_queue.c */
+bool has_queues(const struct conn *c);               /* true if the connection passes a sim_access_link() */
+int64_t queue_delay(const struct conn *c, int side); /* until all that is queued now has left */
+/* Queues one segment of at most `bytes`, and returns its size. 0: the window is used up, or the segment was dropped. */
+size_t queue_offer(struct conn *c, int side, size_t bytes);
+void queue_delivered(struct conn *c, int side,
+                     size_t n); /* a segment has arrived, so the side may send more */
 
 /* net_end.c */
 void end_init(struct conn *c, int side, int node);

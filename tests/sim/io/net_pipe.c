@@ -65,7 +65,7 @@ static struct sim_link link_of(const struct conn *c, int from_side)
 
 int64_t draw_latency(struct conn *c, int from_side)
 {
-    return world_draw(c->s, link_of(c, from_side).net);
+    return world_draw(c->s, link_of(c, from_side).net) + queue_delay(c, from_side);
 }
 
 /* The time at which `n` bytes that leave now arrive at the other side: never before earlier bytes. */
@@ -73,7 +73,7 @@ static int64_t next_arrival(struct conn *c, int side, size_t n)
 {
     struct sim_link link = link_of(c, side);
     struct pipe *q = &c->pipe[side];
-    int64_t at = c->s->now + world_draw(c->s, link.net);
+    int64_t at = c->s->now + draw_latency(c, side);
 
     if (sim_chance(c->s, link.stall_ppm))
         at += world_draw(c->s, c->s->opt.stall);
@@ -104,6 +104,10 @@ void send_segments(struct conn *c, int side)
             n = kernel_len(q);
         if (n > q->here_max - q->unacked)
             n = q->here_max - q->unacked;
+        if (has_queues(c))
+            n = queue_offer(c, side, n);
+        if (n == 0)
+            break;
         q->wire += n;
         q->unacked += n;
         conn_at(c, next_arrival(c, side, n), arrive, (int64_t)n * 2 + side);
@@ -181,6 +185,8 @@ static void arrive(struct sim *s, void *arg, int64_t n)
         held(c, side);
     } else {
         arrived(c, side, (size_t)(n >> 1));
+        if (has_queues(c))
+            queue_delivered(c, side, (size_t)(n >> 1));
     }
     conn_unref(c);
 }

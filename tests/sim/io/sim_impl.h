@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "disk.h"
 #include "fiber.h"
-#include "tests/sim/sim.h"
+#include "tests/sim/bottlenecks.h"
 #include <stdarg.h>
 
 /* Events are ordered by (at, seq), never by address. An event that may outlive its object must check for that itself. */
@@ -14,6 +14,12 @@ struct event {
     void (*run)(struct sim *s, void *arg, int64_t n);
     void *arg;
     int64_t n;
+};
+
+/* One direction of a machine's access link. */
+struct link_queue {
+    struct sim_access_link link; /* all zero: no limit */
+    int64_t empty_at;            /* when the last queued segment has left */
 };
 
 /* A machine: its disk and its place in the network, whether a node runs on it or not. */
@@ -53,6 +59,8 @@ struct host {
     int64_t calls_until;    /* when the last file call in progress ends */
     struct sim_range speed; /* of syncs and cold reads; max 0: use the options */
     uint16_t next_port;
+    int slowdown; /* sim_processor(); 0: the loops share nothing */
+    struct link_queue outgoing, incoming;
 };
 
 struct sim {
@@ -145,6 +153,7 @@ struct loop {
     bool waited;      /* its file call ended while the node was paused */
     int64_t now;
     int64_t free_at;
+    int64_t owed_ns;           /* processor.c */
     struct msg *first, **last; /* mailbox */
     int n_msgs;
     struct list timers; /* by due time, then by when they were set */
@@ -179,6 +188,11 @@ void loop_wait(struct loop *loop,
 void loop_kill(struct loop *loop);   /* stops all callbacks; not for the running loop */
 void loop_resume(struct loop *loop); /* call it when the node's pause ends */
 void loop_unwind(struct loop *loop); /* on the DISK loop itself: abandons the current callback */
+
+/* processor.c. The costs on a real core add up to about those of docs/benchmarks.md. */
+enum { CALLBACK_NS = 5000, FILE_CALL_NS = 3000, BYTE_NS = 1 };
+void processor_charge(struct loop *loop, int64_t ns);
+int64_t processor_pay(struct loop *loop); /* pays a part of what the loop owes; returns how long that takes */
 
 /* file.c, socket.c */
 void files_kill(struct io *io);

@@ -38,6 +38,16 @@ struct sim_options sim_plain(uint64_t seed)
     };
 }
 
+void sim_options_replace(struct sim *s, const struct sim_options *o)
+{
+    const struct sim_options old = s->opt;
+
+    ASSERT(list_empty(&s->ios));
+    s->opt = *o;
+    s->opt.seed = old.seed;
+    s->opt.print = old.print;
+}
+
 static uint32_t random_ppm(struct rng *c, uint32_t ppm_max)
 {
     return rng_below(c, 2) ? (uint32_t)rng_below(c, ppm_max + 1) : 0;

@@ -33,22 +33,61 @@ static void make_spare_file(struct io *io, const char *dir, const char *spare)
     heap_free(io_heap(io), path);
 }
 
-/* Overwrites the spare file and renames it, which works on a full disk too. */
+struct replacement {
+    const char *name, *spare;
+    struct slice text;
+};
+enum { REPLACEMENTS_MAX = 2 };
+
+/* Writes the new texts into the spare files, and syncs those files together. */
+static enum err fill_spare_files(struct io *io, const char *dir, const struct replacement *v, int n)
+{
+    struct file *files[REPLACEMENTS_MAX];
+    int opened = 0;
+    enum err err = E_OK;
+
+    for (int i = 0; i < n && !err; i++) {
+        char *path = path_join(io_heap(io), dir, v[i].spare);
+
+        err = file_open(io, path, FILE_WRITE | FILE_CREATE, &files[i]);
+        heap_free(io_heap(io), path);
+        opened += !err;
+        if (!err)
+            err = file_write(files[i], 0, &v[i].text, 1);
+        if (!err)
+            err = file_resize(files[i], (int64_t)v[i].text.len);
+    }
+    if (!err)
+        err = file_sync(files, n);
+    for (int i = 0; i < opened; i++)
+        file_unref(files[i]);
+    return err;
+}
+
+/* Overwrites the spare files and renames them, which works on a full disk too. Overwriting the files themselves would save the sync of the
+ * directory, but a power cut could then tear a file, and a voter with a torn vote doesn't start. */
+static enum err replace_state_files(struct io *io, const char *dir, const struct replacement *v, int n)
+{
+    enum err err = fill_spare_files(io, dir, v, n);
+
+    for (int i = 0; i < n && !err; i++) {
+        char *from = path_join(io_heap(io), dir, v[i].spare), *to = path_join(io_heap(io), dir, v[i].name);
+
+        err = path_move(io, from, to);
+        heap_free(io_heap(io), from);
+        heap_free(io_heap(io), to);
+    }
+    if (!err)
+        err = dir_sync(io, dir);
+    for (int i = n - 1; i >= 0 && !err; i--) /* the last file's spare gets the free space first */
+        make_spare_file(io, dir, v[i].spare);
+    return err;
+}
+
 static enum err replace_state_file(struct io *io, const char *dir, const char *name, const char *spare,
                                    struct slice text)
 {
-    char *from = path_join(io_heap(io), dir, spare), *to = path_join(io_heap(io), dir, name);
-    enum err err = whole_file_write(io, from, text, true);
-
-    if (!err)
-        err = path_move(io, from, to);
-    if (!err)
-        err = dir_sync(io, dir);
-    if (!err)
-        make_spare_file(io, dir, spare);
-    heap_free(io_heap(io), from);
-    heap_free(io_heap(io), to);
-    return err;
+    return replace_state_files(io, dir, &(struct replacement){name, spare, text}, 1);
 }
 
 /* ---- weir-quorum-state ---- */
@@ -135,15 +174,21 @@ enum err kafka_state_owner(struct io *io, const char *dir, enum kafka_state_owne
     return err == E_NOENT || err == E_MALFORMED ? E_OK : err;
 }
 
+/* Adds all fields but the first. */
+static void add_kafka_fields(struct bytes *text, int32_t epoch)
+{
+    bytes_printf(text,
+                 "\"leaderId\":-1," LEADER_EPOCH "%d,\"votedId\":-1,"
+                 "\"votedDirectoryId\":\"AAAAAAAAAAAAAAAAAAAAAA\",\"data_version\":1}",
+                 epoch < INT32_MAX ? epoch + 1 : epoch);
+}
+
 /* `text` has the first field. It is dropped here. */
 static enum err write_kafka_state(struct io *io, const char *dir, struct bytes *text, int32_t epoch)
 {
     enum err err;
 
-    bytes_printf(text,
-                 "\"leaderId\":-1," LEADER_EPOCH "%d,\"votedId\":-1,"
-                 "\"votedDirectoryId\":\"AAAAAAAAAAAAAAAAAAAAAA\",\"data_version\":1}",
-                 epoch < INT32_MAX ? epoch + 1 : epoch);
+    add_kafka_fields(text, epoch);
     err = replace_state_file(io, dir, KAFKA_STATE_FILE, KAFKA_STATE_SPARE, bytes_slice(text));
     if (err == E_FULL) /* the previous write has used up the spare file */
         err = replace_state_file(io, dir, KAFKA_STATE_FILE, QUORUM_STATE_SPARE, bytes_slice(text));
@@ -158,6 +203,25 @@ enum err kafka_state_write(struct io *io, const char *dir, int32_t epoch)
     bytes_init(&text, io_heap(io));
     bytes_printf(&text, WRITTEN_BY_WEIR);
     return write_kafka_state(io, dir, &text, epoch);
+}
+
+/* A crash may leave either file replaced without the other. That is harmless, because nobody has heard of the vote yet. */
+enum err quorum_state_write_with_kafka_state(struct io *io, const char *dir, const struct quorum_state *s)
+{
+    struct bytes kafka, own;
+
+    bytes_init(&kafka, io_heap(io));
+    bytes_init(&own, io_heap(io));
+    bytes_printf(&kafka, WRITTEN_BY_WEIR);
+    add_kafka_fields(&kafka, s->epoch);
+    quorum_state_encode(s, &own);
+    const struct replacement both[] = {{KAFKA_STATE_FILE, KAFKA_STATE_SPARE, bytes_slice(&kafka)},
+                                       {QUORUM_STATE_FILE, QUORUM_STATE_SPARE, bytes_slice(&own)}};
+    const enum err err = replace_state_files(io, dir, both, 2);
+
+    bytes_drop(&kafka);
+    bytes_drop(&own);
+    return err;
 }
 
 enum err kafka_state_permit(struct io *io, const char *dir, int32_t epoch,

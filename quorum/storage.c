@@ -1,7 +1,12 @@
 #include "quorum/storage.h"
 #include "log/read.h"
 
-enum { FULL_RETRY_MS = 500 };
+enum {
+    FULL_RETRY_MS = 500,
+    /* A write may wait for this many syncs on a disk that works, as when it follows a snapshot or begins a segment. */
+    SYNCS_PER_WRITE_MAX = 8,
+    END_SYNC_SHARE = 10 /* the pause after a sync of weir-log-end is this many times as long as that sync */
+};
 
 /* ---- errors ---- */
 
@@ -68,9 +73,11 @@ static void on_space_report(struct msg *msg)
 
 bool storage_hangs(struct storage *s, int64_t least_ns)
 {
-    int64_t silent = loop_now(s->env->control) - s->responded_ns;
+    const int64_t silent = loop_now(s->env->control) - s->responded_ns;
+    const int64_t expected_ns = SYNCS_PER_WRITE_MAX * s->last_sync_ns;
+    const bool is_only_slow = silent < least_ns + expected_ns && silent < 3 * least_ns;
 
-    if (s->writes == 0 || silent < least_ns)
+    if (s->writes == 0 || is_only_slow)
         return false;
     if (silent >= 2 * s->silence_ns) {
         s->silence_ns = silent;
@@ -97,8 +104,10 @@ static void on_write_done(struct msg *msg)
     struct storage *s = w->storage;
 
     s->writes--;
-    if (w->sync_ns > 0)
+    if (w->sync_ns > 0) {
         histogram_add(&s->syncs, w->sync_ns);
+        s->last_sync_ns = w->sync_ns;
+    }
     note_disk_response(s, w->space);
     if (!w->err)
         note_stored_epoch(s, w->epoch);
@@ -138,14 +147,19 @@ static void set_disk_full(struct storage *s, bool is_full)
     schedule_retry(s);
 }
 
-/* At most once a second. The first write only starts the clock, so that the node's start doesn't wait. */
+/* At most once a second, and less often on a slow disk: this takes three syncs, and the next write waits for them. The first write only
+ * starts the clock, so that the node's start doesn't wait. */
 static void sync_end_if_due(struct storage *s)
 {
-    if (loop_now(s->loop) < s->end_sync_due_ns)
+    const int64_t began = io_clock(s->env->io);
+
+    if (began < s->end_sync_due_ns)
         return;
     if (s->end_sync_due_ns > 0)
         quorum_files_sync_end(&s->files);
-    s->end_sync_due_ns = loop_now(s->loop) + NS_PER_S;
+    const int64_t ended = io_clock(s->env->io), pause_ns = END_SYNC_SHARE * (ended - began);
+
+    s->end_sync_due_ns = ended + (pause_ns > NS_PER_S ? pause_ns : NS_PER_S);
 }
 
 static enum err sync_writes(struct storage *s)
@@ -223,8 +237,16 @@ enum err storage_write_vote(struct storage *s, int32_t epoch, int32_t voted)
 {
     struct quorum_state now = {
         .epoch = epoch, .voted_id = voted > 0 ? voted : -1, .founder = s->state.founder};
-    enum err err = quorum_state_write(s->env->io, s->files.path, &now);
+    /* A candidate closes the epoch too, although it needs to only if it wins. Then the winner sends its first heartbeat without a sync. */
+    const bool closes_epoch = voted > 0 && s->closed_epoch < epoch;
+    enum err err = closes_epoch ? quorum_state_write_with_kafka_state(s->env->io, s->files.path, &now) : E_OK;
 
+    if (closes_epoch && !err) {
+        s->closed_epoch = epoch;
+        s->has_kafka_state = true;
+    }
+    if (!closes_epoch || err == E_FULL || err == E_FILES)
+        err = quorum_state_write(s->env->io, s->files.path, &now);
     if (!err)
         s->state = now;
     return err;

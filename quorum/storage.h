@@ -104,6 +104,7 @@ struct storage {
     int64_t responded_ns;
     /* How long the DISK loop had been silent when its silence was last logged. 0 if it wasn't logged. */
     int64_t silence_ns;
+    int64_t last_sync_ns; /* the duration of the log's last sync */
     /* The fields below belong to the DISK loop. */
     struct quorum_files files;
     struct list queue; /* the writes that wait: struct storage_write */
@@ -122,11 +123,13 @@ void storage_open(struct storage *s, struct storage_changes changes);
  * `done` when the write has ended. */
 void storage_write(struct storage *s, const struct entries *log, uint64_t first,
                    void (*done)(struct storage_write *w));
-/* Returns true if writes have been waiting for the disk for at least `least_ns`. The function logs such a
- * wait, and logs it again each time its duration has doubled. */
+/* Returns true if writes have been waiting for the disk for at least `least_ns`. A disk whose last sync was
+ * slow gets up to three times as long. The function logs such a wait, and logs it again each time its duration
+ * has doubled. */
 bool storage_hangs(struct storage *s, int64_t least_ns);
 
-/* Stores the epoch and the vote on disk before it returns. So this call blocks the control loop. */
+/* Stores the epoch and the vote on disk before it returns. So this call blocks the control loop. With a vote,
+ * the call also does the work of storage_close_epoch_to_kafka() if it can, in the same syncs. */
 enum err storage_write_vote(struct storage *s, int32_t epoch, int32_t voted);
 /* Writes Kafka's file quorum-state, so that a Kafka that is later started on this directory doesn't vote
  * again in the epoch that this node has stored (quorum_state.h). Only the first call in an epoch writes, and

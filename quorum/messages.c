@@ -52,6 +52,10 @@ static void send_append(struct messages *m, struct envelope to, const struct raf
 
     if (at < end && voter >= 0)
         end = peers_limit_append(m->peers, voter, at, end);
+    if (at < end && voter >= 0 && peers_take_heartbeat_turn(m->peers, voter)) {
+        out.append->previous_index = (int64_t)at - 1;
+        send_message(m, to, out);
+    }
     for (;;) {
         size_t n = 0, len = 0;
 

@@ -286,6 +286,17 @@ uint64_t peers_limit_append(struct peers *p, int voter, uint64_t first, uint64_t
     return first + 1;
 }
 
+bool peers_take_heartbeat_turn(struct peers *p, int voter)
+{
+    struct peer *peer = &p->v[voter];
+    const int64_t now = loop_now(p->env->control), interval_ns = p->env->settings.heartbeat_ms * NS_PER_MS;
+
+    if (now - peer->responded_ns < interval_ns || now - peer->prompted_ns < interval_ns)
+        return false;
+    peer->prompted_ns = now;
+    return true;
+}
+
 bool peers_awaits_commit(const struct peers *p, int voter)
 {
     const struct core *c = p->core;

@@ -303,3 +303,32 @@ TEST_LONG_EACH(voters_faults, a_voter_is_removed_while_it_installs_a_snapshot, S
     CHECK(trace_count(io_trace(w.nodes[3].io), TR_quorum_installed) > 0);
     vworld_drop(&w);
 }
+
+/* A leader that sends entries all the time stays the leader while its followers' syncs take longer than an election timeout. */
+TEST(voters_faults, a_busy_leader_waits_for_slow_followers)
+{
+    struct vworld w;
+
+    vworld_init_fixed(&w, 3, 1);
+    for (int i = 1; i <= 3; i++) {
+        w.nodes[i].settings.heartbeat_ms = 100;
+        vworld_start(&w, i);
+    }
+    vworld_write(&w, 3);
+    struct vnode *leader = vworld_leader(&w);
+    const int32_t epoch = leader->epoch;
+
+    for (int i = 1; i <= 3; i++)
+        if (i != leader->id)
+            sim_disk_speed(w.sim, i, &(struct sim_range){NS_PER_S, NS_PER_S});
+    for (int i = 0; i < VWORLD_FLIGHT; i++) {
+        vworld_submit(&w, leader, 1);
+        vworld_run(&w, 80 * NS_PER_MS);
+        CHECK(leader->leads);
+    }
+    for (int i = 1; i <= 3; i++)
+        sim_disk_speed(w.sim, i, NULL);
+    vworld_agree(&w);
+    CHECK_EQ(vworld_leader(&w)->epoch, epoch);
+    vworld_drop(&w);
+}

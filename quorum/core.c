@@ -23,6 +23,14 @@
  *     entries that only a majority of the other servers has stored. Followers would then show newer metadata than the leader.
  * 11. A single voter leads without an election, and the library keeps its epoch. So opening.c begins a new epoch at each start.
  * 12. A leader ignores appends of its own epoch. Only a faulty server sends them, and the library would overwrite the leader's state.
+ * 13. A timeout alone ends no election. A candidate whose timeout has passed asks for pre-votes, and still counts the votes of its epoch.
+ *     It begins the next epoch only when a majority has granted the pre-vote. A voter responds in order, so by then the votes of that
+ *     majority have arrived, however slow its disks are. The library would begin the next epoch at once, again and again.
+ * 14. A server ignores pre-votes for one election timeout after it has voted for another server. Otherwise a fast voter, which has waited
+ *     for a slow voter's disk, would depose the winner with the help of that slow voter.
+ * 15. From the second election in a row that yields no commit, each election doubles the timeout. On a slow link, candidates would
+ *     otherwise always split the votes, and a winner would step down before the first response. Without a majority no election begins
+ *     (rule 13), so a network partition doesn't raise the timeout.
  *
  * The library of a follower is never given the leader's snapshot: the files are replaced, and this server starts again from them
  * (quorum.c). */
@@ -35,7 +43,8 @@
 
 enum {
     IN_FLIGHT_MAX = 1 << 20, /* entries sent to a follower without a response */
-    INSTALL_ELECTIONS = 4    /* election timeouts after which a leader offers its snapshot again */
+    INSTALL_ELECTIONS = 4,   /* election timeouts after which a leader offers its snapshot again */
+    DOUBLINGS_MAX = 3        /* of the election timeout: from 400 ms to 3.2 s, with the default settings */
 };
 
 /* ---- memory: the library has one allocator for the whole process, so this server's heap is set before each call ---- */
@@ -68,8 +77,16 @@ static enum raft_state current_raft_state(const struct core *c)
     return raft_state((struct raft *)&c->raft);
 }
 
+/* Returns true if this server has voted for itself in the current epoch, and waits for the other votes. */
+static bool awaits_votes(const struct core *c)
+{
+    return current_raft_state(c) == RAFT_CANDIDATE && !c->election.request.pre_vote;
+}
+
 int64_t core_deadline(const struct core *c)
 {
+    if (awaits_votes(c) && c->election.ask_again_ms > 0)
+        return c->election.ask_again_ms;
     return (int64_t)raft_timeout(&c->raft);
 }
 
@@ -344,6 +361,94 @@ static bool prepare_snapshot_call(struct core *c, struct call *call, const struc
     return true;
 }
 
+/* ---- elections ---- */
+
+/* Rule 13: asks the other voters whether they would vote in the next epoch. The library knows nothing of this pre-vote. */
+static void ask_for_pre_votes(struct core *c, struct core_effects *out)
+{
+    struct core_election *e = &c->election;
+    const struct voters *voters = &c->voters.now;
+    const int64_t random_timeout_ms = (int64_t)raft_timeout(&c->raft) - e->voted_ms;
+    struct raft_message m = {.type = RAFT_REQUEST_VOTE, .request_vote = e->request};
+
+    m.request_vote.term++;
+    m.request_vote.pre_vote = true;
+    for (int i = 0; i < voters->n; i++) {
+        m.server_id = (raft_id)voters->v[i].server_id;
+        if (voters->v[i].role == VOTER_VOTES && voters->v[i].server_id != c->server_id)
+            e->pre_votes[out->n_messages++] = m;
+    }
+    out->messages = e->pre_votes;
+    e->ask_again_ms = c->now.ms + random_timeout_ms;
+}
+
+static bool should_ask_for_pre_votes(const struct core *c)
+{
+    const bool is_timeout = c->event && c->event->type == CORE_TIMEOUT && !c->begun;
+
+    return is_timeout && awaits_votes(c) && c->now.ms >= (int64_t)raft_timeout(&c->raft);
+}
+
+/* Returns true if the message grants a pre-vote of ask_for_pre_votes(). */
+static bool grants_own_pre_vote(const struct core *c, const struct raft_message *m)
+{
+    const struct raft_request_vote_result *r = &m->request_vote_result;
+
+    if (m->type != RAFT_REQUEST_VOTE_RESULT || !awaits_votes(c))
+        return false;
+    return r->pre_vote && r->vote_granted && r->term == raft_current_term(&c->raft) + 1;
+}
+
+/* Counts the pre-vote of `server`. Returns true if a majority, with this candidate, has now granted the pre-vote. */
+static bool count_pre_vote(struct core *c, int32_t server)
+{
+    const struct voters *voters = &c->voters.now;
+    int granted = 0;
+
+    for (int i = 0; i < voters->n; i++) {
+        c->election.has_granted[i] |=
+            voters->v[i].server_id == server || voters->v[i].server_id == c->server_id;
+        granted += c->election.has_granted[i] && voters->v[i].role == VOTER_VOTES;
+    }
+    return granted > voters_count_voting(voters) / 2;
+}
+
+/* Rule 14. */
+static bool is_pre_vote_too_early(const struct core *c, const struct raft_message *m)
+{
+    const struct core_election *e = &c->election;
+    const bool awaits_winner = e->votes > 0 && core_voted(c) != 0 && core_voted(c) != c->server_id;
+
+    if (m->type != RAFT_REQUEST_VOTE || !m->request_vote.pre_vote)
+        return false;
+    return awaits_winner && c->now.ms < e->voted_ms + e->timeout_ms;
+}
+
+/* Keeps c->election up to date after a step of the library, and sets the election timeout (rule 15). */
+static void track_election(struct core *c, const struct core_effects *fx)
+{
+    struct core_election *e = &c->election;
+
+    for (unsigned i = 0; i < fx->n_messages; i++)
+        if (fx->messages[i].type == RAFT_REQUEST_VOTE)
+            e->request = fx->messages[i].request_vote;
+    if (fx->vote && core_voted(c) != 0 && e->vote_epoch != core_epoch(c)) {
+        e->votes += e->votes <= DOUBLINGS_MAX;
+        e->vote_epoch = core_epoch(c);
+        e->voted_ms = c->now.ms;
+        e->ask_again_ms = 0;
+        memset(e->has_granted, 0, sizeof(e->has_granted));
+    }
+    if (core_position_after(c, c->commit).epoch == core_epoch(c))
+        e->votes = 0;
+    const int64_t grown_ms = (int64_t)e->base_ms << (e->votes > 0 ? e->votes - 1 : 0);
+    const int32_t timeout_ms = grown_ms < INT32_MAX ? (int32_t)grown_ms : INT32_MAX;
+
+    if (timeout_ms != e->timeout_ms)
+        raft_set_election_timeout(&c->raft, (unsigned)timeout_ms);
+    e->timeout_ms = timeout_ms;
+}
+
 /* ---- messages that arrive ---- */
 
 static bool has_entry(const struct core *c, uint64_t index, int32_t epoch)
@@ -414,6 +519,12 @@ static bool prepare_receive_call(struct core *c, struct call *call, bool first)
     }
     if (m->type == RAFT_APPEND_ENTRIES_RESULT)
         return first && accept_append_result(c, m, &m->append_entries_result);
+    if (is_pre_vote_too_early(c, m))
+        return false;
+    if (first && grants_own_pre_vote(c, m)) { /* after its timeout, the library begins the next epoch */
+        call->event.type = RAFT_TIMEOUT;
+        return count_pre_vote(c, (int32_t)m->server_id);
+    }
     return first &&
            (m->type != RAFT_REQUEST_VOTE_RESULT || current_raft_state(c) == RAFT_CANDIDATE); /* rule 7 */
 }
@@ -581,6 +692,11 @@ bool core_step(struct core *c, struct core_effects *out)
 
     *out = (struct core_effects){0};
     raft_heap_set(&c->raft_heap);
+    if (should_ask_for_pre_votes(c)) {
+        ask_for_pre_votes(c, out);
+        c->event = NULL;
+        return true;
+    }
     if (!prepare_next_raft_call(c, &call))
         return false;
     rv = raft_step(&c->raft, &call.event, &u);
@@ -594,6 +710,7 @@ bool core_step(struct core *c, struct core_effects *out)
             collect_outgoing_messages(c, &call, &u, out);
         if (raft_commit_index(&c->raft) > c->commit) /* rule 5 */
             c->commit = raft_commit_index(&c->raft);
+        track_election(c, out);
         ASSERT(out->failed || raft_last_index(&c->raft) == core_last_index(c));
     }
     call_free(c, &call);
@@ -639,6 +756,7 @@ void core_start(struct core *c, const struct core_settings *s, const struct core
     ASSERT(rv == 0);
     c->raft.tracer = NULL; /* otherwise every step formats a trace line */
     raft_seed(&c->raft, s->seed);
+    c->election = (struct core_election){.base_ms = s->election_ms, .timeout_ms = s->election_ms};
     raft_set_election_timeout(&c->raft, (unsigned)s->election_ms);
     raft_set_heartbeat_timeout(&c->raft, (unsigned)s->heartbeat_ms);
     raft_set_install_snapshot_timeout(&c->raft, INSTALL_ELECTIONS * (unsigned)s->election_ms);

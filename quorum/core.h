@@ -71,7 +71,7 @@ struct core_event {
 };
 
 struct core_now {
-    int64_t ms;      /* on a monotonic clock */
+    int64_t ms;      /* on a monotonic clock, which should stand still while this server stores a vote */
     int64_t wall_ms; /* on the wall clock, for the timestamps of control batches */
 };
 
@@ -92,6 +92,19 @@ struct core_effects {
      * to the entries in core.log by index. */
     const struct raft_message *messages;
     unsigned n_messages;
+};
+
+/* What a server knows of the elections since the last one that succeeded (rules 13 to 15 of core.c). */
+struct core_election {
+    int32_t base_ms;    /* the election timeout of the settings */
+    int32_t timeout_ms; /* the election timeout that the raft library has now */
+    int votes; /* the epochs in which this server has voted, since an epoch's first entry last committed */
+    int32_t vote_epoch;               /* the last of those epochs */
+    int64_t voted_ms;                 /* when this server voted in that epoch */
+    struct raft_request_vote request; /* the last request for votes or pre-votes that the library has sent */
+    int64_t ask_again_ms;             /* when this candidate repeats its pre-vote; 0 before the first one */
+    bool has_granted[VOTERS_MAX];     /* which voters have granted that pre-vote */
+    struct raft_message pre_votes[VOTERS_MAX];
 };
 
 struct core {
@@ -117,6 +130,7 @@ struct core {
      * that epoch's first entry. */
     int32_t led;
     uint64_t barrier;
+    struct core_election election;
     const struct core_event *event;
     struct core_now now;
     unsigned at; /* the next of the event's entries to pass to the library */
@@ -146,7 +160,7 @@ void core_set_event(struct core *c, const struct core_event *e, struct core_now 
  * needs no further step. */
 bool core_step(struct core *c, struct core_effects *out);
 
-/* Returns the time, in ms of the monotonic clock, at which the caller must pass in CORE_TIMEOUT. */
+/* Returns the time, on the clock of core_now.ms, at which the caller must pass in CORE_TIMEOUT. */
 int64_t core_deadline(const struct core *c);
 int32_t core_epoch(const struct core *c);
 /* Returns the server id for which this server has voted in the current epoch, or 0 if it hasn't voted. */

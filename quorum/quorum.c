@@ -42,6 +42,7 @@ struct quorum {
     uint64_t voters_reported;   /* index of the configuration that the broker has */
     enum err effect_err;        /* an effect could not be carried out: no more messages are sent */
     const char *effect_what;
+    int64_t storing_ns; /* how long the control loop has waited for votes to be stored, in total */
     struct timer core_timer, ticker, commit_timer;
     struct msg later, gone;
     bool later_posted;
@@ -171,6 +172,29 @@ void quorum_stop(struct quorum *q, struct msg *stopped)
 
 static void on_entries_stored(struct storage_write *w);
 
+/* The core's clock stands still while this node stores a vote. The node can't receive anything meanwhile, so that time says nothing about
+ * the other voters, and must not count towards a timeout. */
+static struct core_now read_core_clock(const struct quorum *q)
+{
+    return (struct core_now){(io_clock(q->env.io) - q->storing_ns) / NS_PER_MS, io_wall_ms(q->env.io)};
+}
+
+/* Blocks until the epoch and the vote are on disk. */
+static void store_vote(struct quorum *q, bool has_changed)
+{
+    const int64_t began = io_clock(q->env.io);
+
+    if (has_changed) {
+        q->effect_err = storage_write_vote(&q->storage, core_epoch(&q->core), core_voted(&q->core));
+        q->effect_what = "writing weir-quorum-state";
+    }
+    if (!q->effect_err && core_vote_affects_others(&q->core)) {
+        q->effect_err = storage_close_epoch_to_kafka(&q->storage);
+        q->effect_what = "writing " KAFKA_STATE_FILE;
+    }
+    q->storing_ns += io_clock(q->env.io) - began;
+}
+
 static void apply_effects(struct quorum *q, const struct core_effects *fx)
 {
     const struct entries *log = &q->core.log;
@@ -179,14 +203,8 @@ static void apply_effects(struct quorum *q, const struct core_effects *fx)
         q->effect_err = E_CORRUPT_MESSAGE;
         q->effect_what = "following the leader's log";
     }
-    if (fx->vote && !q->effect_err) {
-        q->effect_err = storage_write_vote(&q->storage, core_epoch(&q->core), core_voted(&q->core));
-        q->effect_what = "writing weir-quorum-state";
-    }
-    if (!q->effect_err && core_vote_affects_others(&q->core)) {
-        q->effect_err = storage_close_epoch_to_kafka(&q->storage);
-        q->effect_what = "writing " KAFKA_STATE_FILE;
-    }
+    if (!q->effect_err)
+        store_vote(q, fx->vote);
     if (q->effect_err) /* deliver_and_advance() stops the quorum */
         return;
     /* A new leader sends a heartbeat at once, because followers respond to its first entry only after they have stored it. */
@@ -209,10 +227,10 @@ static void feed_event_to_core(struct quorum *q, const struct core_event *e)
     struct core_effects fx;
 
     ASSERT(q->phase == RUNNING);
-    core_set_event(&q->core, e, (struct core_now){now / NS_PER_MS, io_wall_ms(q->env.io)});
+    core_set_event(&q->core, e, read_core_clock(q));
     while (core_step(&q->core, &fx))
         apply_effects(q, &fx);
-    due = core_deadline(&q->core) * NS_PER_MS;
+    due = core_deadline(&q->core) * NS_PER_MS + q->storing_ns;
     timer_set(q->env.control, &q->core_timer, due > now ? due : now + NS_PER_MS);
 }
 
@@ -743,7 +761,7 @@ static void on_storage_opened(struct storage *s)
         return;
     }
     io_random(q->env.io, &settings.seed, sizeof(settings.seed));
-    core_start(&q->core, &settings, &o->disk, (struct core_now){now / NS_PER_MS, io_wall_ms(q->env.io)});
+    core_start(&q->core, &settings, &o->disk, read_core_clock(q));
     timer_set(q->env.control, &q->ticker, now + settings.heartbeat_ms * NS_PER_MS);
     handle_core_event(q, NULL);
 }

@@ -111,8 +111,7 @@ static void check_vote(struct raft_check *w, int node, const Quorum__Message *m)
         v->asked = m->epoch;
         return;
     }
-    SIM_CHECK(v->asked == m->epoch || m->vote->disrupt_leader || v->stood == m->epoch ||
-                  (v->stood > 0 && v->stood == m->epoch - 1),
+    SIM_CHECK(v->asked == m->epoch || m->vote->disrupt_leader || v->stood == m->epoch,
               "node %d stands for epoch %d without a pre-vote", node, m->epoch);
     w->seen.stood += v->stood != m->epoch;
     v->stood = m->epoch;

@@ -369,13 +369,20 @@ static void schedule_client_work(struct client *c)
     loop_post(c->o.net, &c->work, route_new_calls_or_close);
 }
 
+void call_start_timeout(struct client_call *call)
+{
+    const struct client_options *o = &call->client->o;
+
+    call->deadline = loop_now(o->net) + (call->timeout_ns ? call->timeout_ns : o->timeout_ns);
+}
+
 void client_send(struct client *c, struct client_call *call)
 {
     ASSERT(call->done);
     call->client = c;
     call->stage = CALL_FRESH;
     call->connect_error = NULL;
-    call->deadline = loop_now(c->o.net) + (call->timeout_ns ? call->timeout_ns : c->o.timeout_ns);
+    call_start_timeout(call);
     bytes_init(&call->frame, c->heap);
     list_add(&c->fresh, &call->link);
     list_add(&c->all, &call->all);

@@ -158,8 +158,8 @@ struct client_call {
     struct client_route route;
     const void *in;
     struct arena *arena;
-    int64_t timeout_ns; /* 0 to use the client's default timeout */
-    size_t response_more, records_max;
+    int64_t timeout_ns;                /* 0 to use the client's default timeout */
+    size_t response_more, records_max; /* with records_max, each byte that arrives restarts the timeout */
     /* An optional buffer that receives the response's raw bytes in place of the arena. A broker's call to
      * itself doesn't use this buffer. */
     struct response_buffer *buffer;

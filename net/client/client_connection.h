@@ -191,6 +191,7 @@ void local_send(struct client *c, struct client_call *call);
 void local_abandon(struct client_call *call);
 
 size_t call_response_max(const struct client_call *call, size_t request_bytes);
+void call_start_timeout(struct client_call *call); /* also starts it anew */
 void call_end(struct client_call *call, enum err err);
 void calls_fail(struct list *calls, enum err why, const struct connect_error *error);
 /* Tells the client that one of its connections has closed, because client_close() finishes only when all

@@ -11,6 +11,7 @@
 #include "broker/api/handlers.h"
 #include "broker/api/transactions/init_producer_id.h"
 #include "broker/control/registration/tier_changes.h"
+#include "broker/data/replica/copy_window.h"
 #include "broker/node/bucket_health.h"
 #include "broker/node/lost_brokers.h"
 #include "broker/peer/dial.h"
@@ -53,6 +54,7 @@ static void serving_loops_start(struct server *s)
         heap_alloc(n->heap, sizeof(*t) + (size_t)wanted * sizeof(struct serving_loop *));
 
     n->throttles = heap_alloc(n->heap, sizeof(*n->throttles));
+    n->throttles->copy_window = copy_window_new(n->heap);
     n->unpacker = unpacker_new(n->io, n->pool);
     n->state_memory.groups = heap_part(n->heap);
     n->state_memory.transactions = heap_part(n->heap);

@@ -3,6 +3,7 @@
 #include "base/compression/unpacker.h"
 #include "base/pool.h"
 #include "broker/control/registration/log_reports.h"
+#include "broker/data/replica/copy_window.h"
 #include "broker/peer/channel.h"
 #include "broker/server/server_internal.h"
 #include <stdio.h>
@@ -114,6 +115,7 @@ void loops_free(struct server *s)
         log_storage_drop(s->storage);
         for (int i = 0; i < n->serving->n; i++)
             heap_free(n->heap, n->serving->v[i]);
+        copy_window_drop(n->throttles->copy_window, n->heap);
         heap_drop(n->state_memory.groups);
         heap_drop(n->state_memory.transactions);
     }

@@ -1,5 +1,6 @@
 #include "broker/data/replica/fetcher.h"
 #include "base/call.h"
+#include "broker/data/replica/copy_window.h"
 #include "broker/data/replica/fetch_memory.h"
 #include "broker/data/replica/leader_watch.h"
 #include "broker/data/replica/partitions_internal.h"
@@ -46,7 +47,10 @@ struct fetch_stream {
     int32_t batch_max;                     /* the largest max.message.bytes of its partitions */
     VECTOR(struct partition_id) forgotten; /* have left the stream since the last request */
     /* The request and its response, which is kept until nothing is `working`. */
-    bool busy; /* the request is on its way */
+    bool busy;             /* the request waits for its turn, or is on its way */
+    struct copy_turn turn; /* only streams that catch up take turns */
+    /* The last request was for partitions that are known to lag, and its response had no records. */
+    bool was_withheld;
     /* After a request has failed. Its timer also serves the other waits before a request. */
     struct backoff backoff;
     struct arena arena;
@@ -150,11 +154,11 @@ static struct fetch_stream *entry_stream(const struct partition *p)
 {
     struct fetch_stream *streams = p->following.leader->streams;
 
-    if (follower_lags(p) && partition_is_backlog(p, p->rep.self, log_end(p->log)))
+    if (!follower_lags(p) || p->rep.in_isr)
+        return &streams[STREAM_FRESH];
+    if (partition_is_backlog(p, p->rep.self, log_end(p->log)))
         return &streams[STREAM_BACKLOG];
-    if (follower_lags(p) && p->throttled_follower)
-        return &streams[STREAM_THROTTLED];
-    return &streams[follower_lags(p) && !p->rep.in_isr ? STREAM_LAGGING : STREAM_FRESH];
+    return &streams[p->throttled_follower ? STREAM_THROTTLED : STREAM_LAGGING];
 }
 
 /* The stream sends at the end of the loop's turn, so that partitions that resume together share a request. */
@@ -377,6 +381,8 @@ static void on_partition_response(struct fetch_stream *s, const struct uuid *top
 
     if (is_throttled(s))
         charge_throttle(s, in->records);
+    if (in->records.len > 0)
+        s->was_withheld = false;
     if (!p || p->following.stream != s)
         return;
     if (p->following.job) /* the response names it twice */
@@ -398,10 +404,20 @@ static void track_leader_connection(const struct fetch_stream *s, enum err err)
         lost_brokers_remove(owner->node->lost_brokers, s->leader->id);
 }
 
+/* Before its first response, a partition is only assumed to lag. */
+static bool are_all_known_to_lag(const struct fetch_stream *s)
+{
+    list_each (it, &s->changed)
+        if (!container_of(it, struct following, link)->ready)
+            return false;
+    return true;
+}
+
 static void apply_response(struct fetch_stream *s, const struct FetchResponse *out)
 {
     bool has_session = s->kind == STREAM_STEADY && out->session_id && s->session_epoch < INT32_MAX;
 
+    s->was_withheld = is_catching_up(s) && are_all_known_to_lag(s);
     s->session = s->kind == STREAM_STEADY ? out->session_id : 0;
     s->session_epoch = has_session ? s->session_epoch + 1 : 0;
     if (!has_session) /* the leader's cache of sessions may be full */
@@ -423,6 +439,7 @@ static void on_response(struct node_call *call)
     const struct FetchResponse *out = call->out;
 
     ASSERT(s->busy);
+    copy_turn_end(&s->turn);
     track_leader_connection(s, call->err);
     if (s->ps->fetchers->stopping) {
         fetch_buffer_drop(&s->buffer);
@@ -518,15 +535,13 @@ static int32_t response_bytes_max(const struct fetch_stream *s)
     return fetch_pool_limit(s->buffer.pool, part < max ? part : max);
 }
 
-/* Before its first response, a partition is only assumed to lag. If it doesn't, it shouldn't wait for records in the lagging stream. */
+/* A request that has a turn doesn't wait for records at the leader, because other streams wait for that turn. */
 static int32_t wait_ms(const struct fetch_stream *s)
 {
     if (s->kind == STREAM_FRESH)
         return FRESH_WAIT_MS;
-    if (s->kind == STREAM_LAGGING || s->kind == STREAM_BACKLOG)
-        list_each (it, &s->changed)
-            if (!container_of(it, struct following, link)->ready)
-                return FRESH_WAIT_MS;
+    if (is_catching_up(s))
+        return 0;
     return (int32_t)config_int(s->ps->owner->config, C_replica_fetch_wait_max_ms);
 }
 
@@ -540,7 +555,7 @@ static struct FetchRequest *build_request(struct fetch_stream *s)
     in->replica_state.replica_epoch = self ? self->reg.epoch : -1;
     in->max_wait_ms = wait_ms(s);
     in->min_bytes = fetch_pool_limit(s->buffer.pool, config_int(owner->config, C_replica_fetch_min_bytes));
-    in->max_bytes = response_bytes_max(s);
+    in->max_bytes = is_catching_up(s) ? s->turn.bytes : response_bytes_max(s);
     in->runs_weir = true;
     in->session_id = s->session;
     in->session_epoch = s->kind == STREAM_STEADY ? s->session_epoch : NO_SESSION;
@@ -597,13 +612,42 @@ static void send_request(struct fetch_stream *s)
     schedule_check(s->ps->fetchers);
 }
 
-/* Returns true if the rate is used up. A timer continues the stream then. */
+static void on_turn_granted(struct copy_turn *turn)
+{
+    struct fetch_stream *s = container_of(turn, struct fetch_stream, turn);
+
+    s->busy = false;
+    if (!s->ps->fetchers->stopping)
+        stream_continue(s);
+    if (!s->busy) /* the partitions have left meanwhile, or need a job first */
+        copy_turn_end(turn);
+}
+
+/* A stream with few partitions asks for no more than these can get, and so leaves room for other streams. */
+static void ask_for_turn(struct fetch_stream *s)
+{
+    const int64_t partition_max = config_int(s->ps->owner->config, C_replica_fetch_max_bytes);
+    const int32_t response_max = response_bytes_max(s);
+    int64_t bytes = 0;
+
+    list_each (it, &s->changed)
+        bytes += partition_max;
+    s->busy = true;
+    copy_turn_ask(&s->turn, s->ps->owner, (struct copy_source){.broker = s->leader->id},
+                  bytes < response_max ? (int32_t)bytes : response_max, on_turn_granted);
+}
+
+/* Returns true if this broker's rate is used up, or if the leader withholds the records, as it does when its own rate is used up. A timer
+ * continues the stream then. */
 static bool wait_if_throttled(struct fetch_stream *s)
 {
     const struct serving_loop *owner = s->ps->owner;
     struct throttle_rate rate = follower_rate(s);
-    int64_t ns = throttle_wait(follower_throttle(s), &rate, loop_now(owner->loop));
+    int64_t ns = is_throttled(s) ? throttle_wait(follower_throttle(s), &rate, loop_now(owner->loop)) : 0;
 
+    if (s->was_withheld)
+        ns = THROTTLE_POLL_MS * NS_PER_MS;
+    s->was_withheld = false;
     if (ns > 0)
         stream_wait(s, ns < THROTTLE_POLL_MS * NS_PER_MS ? ns : THROTTLE_POLL_MS * NS_PER_MS);
     return ns > 0;
@@ -643,9 +687,10 @@ static void stream_continue(struct fetch_stream *s)
         fetch_buffer_drop(&s->buffer);
         return;
     }
-    if (is_throttled(s) && wait_if_throttled(s))
-        return;
-    send_request(s);
+    if (!is_catching_up(s) || s->turn.state == TURN_GRANTED)
+        send_request(s);
+    else if (!wait_if_throttled(s))
+        ask_for_turn(s);
 }
 
 static void on_wait_ended(struct timer *t)
@@ -667,7 +712,7 @@ static enum fetch_progress take_progress(struct fetch_stream *s)
         return FETCH_FAILING;
     if (s->received != before || fetch_buffer_is_waiting(&s->buffer))
         return FETCH_ANSWERED;
-    return s->busy ? FETCH_WAITING : FETCH_IDLE;
+    return s->busy && s->turn.state != TURN_WAITING ? FETCH_WAITING : FETCH_IDLE;
 }
 
 /* Returns true if the leader needs further checks. */
@@ -809,6 +854,7 @@ void fetchers_stop(struct fetchers *f, struct msg *call)
 
             backoff_reset(&s->backoff);
             timer_stop(&s->job_wait);
+            copy_turn_await(&s->turn, call_group_add(g, NULL));
         }
         channel_stop(f->channels[kind], call_group_add(g, NULL));
     }

@@ -10,12 +10,13 @@
  *     fresh      has the partitions that begin or resume fetching, and hardly waits (FRESH_WAIT_MS). Before
  *                its next request, the steady stream takes over those whose last response was good
  *     lagging    has the partitions that lag and aren't in the ISR
- *     throttled  has the partitions that lag and are in follower.replication.throttled.replicas. This stream
+ *     throttled  has such partitions that are in follower.replication.throttled.replicas. This stream
  *                asks for no more than follower.replication.throttled.rate allows
  *     backlog    has the partitions that the balancer moves, limited by balancer.bytes.per.second (move.c)
  *
  * So a partition in the ISR never waits behind a long poll, or behind a partition that catches up. And no
- * partition waits behind a throttled partition. Each stream repeats these steps:
+ * partition waits behind a throttled partition. The last three streams catch up: each of their requests first
+ * waits for its turn among all loops (copy_window.h). Each stream repeats these steps:
  *
  *     request ─► response ─► append ─► jobs in the pool sync, truncate or create logs, if needed ─► request
  *

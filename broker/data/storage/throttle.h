@@ -41,6 +41,7 @@ struct throttles {
     struct throttle repairs;     /* for replacing damaged segments */
     struct throttle uploads;     /* for uploads to tiered storage */
     struct fetch_reserve fetch_reserve;
+    struct copy_window *copy_window; /* see replica/copy_window.h */
 };
 
 struct throttle_rate {

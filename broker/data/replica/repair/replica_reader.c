@@ -1,4 +1,5 @@
 #include "broker/data/replica/repair/replica_reader.h"
+#include "base/call.h"
 #include "broker/data/replica/partitions_internal.h"
 #include "proto/schema/Fetch.h"
 
@@ -11,6 +12,7 @@ static void end_read(struct replica_reader *r)
 {
     struct batch_view first;
 
+    copy_turn_end(&r->turn);
     r->facts.id = r->call.to.node;
     r->facts.has_offset = !r->piece.is_lacking;
     r->facts.has_gap =
@@ -134,11 +136,22 @@ static void on_response(struct node_call *call)
     end_read(r);
 }
 
+static void on_turn_granted(struct copy_turn *turn)
+{
+    struct replica_reader *r = container_of(turn, struct replica_reader, turn);
+
+    if (r->channel)
+        channel_send(r->channel, &r->call);
+    else /* the reader was stopped */
+        end_read(r);
+}
+
 void replica_reader_send(struct replica_reader *r, const struct partition *p, struct replica_query query,
                          void (*done)(struct replica_reader *r))
 {
     const struct serving_loop *owner = r->ps->owner;
     const struct image_partition *ip = partition_in_image(r->ps, p);
+    const bool copies_batches = query.max_bytes > 0 && query.headers_end == 0;
     struct ReadReplicaRequest *in;
 
     ASSERT(!r->is_reading);
@@ -177,7 +190,11 @@ void replica_reader_send(struct replica_reader *r, const struct partition *p, st
     r->generation = 0;
     r->done = done;
     r->is_reading = true;
-    channel_send(r->channel, &r->call);
+    if (copies_batches)
+        copy_turn_ask(&r->turn, owner, (struct copy_source){.broker = query.broker, .is_repair = true},
+                      query.max_bytes, on_turn_granted);
+    else
+        channel_send(r->channel, &r->call);
 }
 
 void replica_reader_init(struct replica_reader *r, struct partitions *ps)
@@ -194,6 +211,10 @@ void replica_reader_release(struct replica_reader *r)
 
 void replica_reader_stop(struct replica_reader *r, struct msg *call)
 {
-    channel_stop(r->channel, call);
+    struct call_group *g = call_group_new(r->ps->heap, r->ps->owner->loop, call);
+
+    copy_turn_await(&r->turn, call_group_add(g, NULL));
+    channel_stop(r->channel, call_group_add(g, NULL));
     r->channel = NULL;
+    call_group_close(g);
 }

@@ -5,8 +5,10 @@
  * Loop:   the partitions' serving loop.
  * Order:  one read at a time. The callback `done` runs once, never inside replica_reader_send(), and also if
  *         the partition has been removed by then.
+ *         A read that copies batches first waits for its turn (copy_window.h).
  * Memory: one response, until the next read or replica_reader_release(). */
 #pragma once
+#include "broker/data/replica/copy_window.h"
 #include "broker/data/replica/repair/repair_rules.h"
 #include "broker/peer/channel.h"
 #include "proto/schema/ReadReplica.h"
@@ -37,6 +39,7 @@ struct replica_reader {
     /* ---- replica_reader.c's own ---- */
     struct partitions *ps;
     struct channel *channel; /* NULL until the first request is sent */
+    struct copy_turn turn;
     struct node_call call;
     struct arena arena;
     const struct ReadReplicaRequest *in;

@@ -17,6 +17,7 @@ struct broker_report {
     int32_t id;
     int64_t epoch;
     bool active;
+    bool is_busy;
     enum { REPORT_AWAITED, REPORT_OVERDUE, REPORT_RECEIVED } state;
     int n_dirs;             /* as registered */
     int n_cuts;             /* that it takes part in, at either end */
@@ -198,12 +199,22 @@ static struct set listed_replicas(struct heap *h, const struct BrokerHeartbeatRe
     return s;
 }
 
-static struct set unreachable_leaders(struct heap *h, const struct BrokerHeartbeatRequest *beat)
+/* A busy leader's silence is no new cut. An older cut stays, because giving way may be what has made the leader busy. */
+static struct set unreachable_leaders(const struct broker_health *a, const struct broker_report *from,
+                                      const struct BrokerHeartbeatRequest *beat)
 {
-    struct set s = set_new(h, &IDS, beat->unreachable_leaders.n, CUTS_MAX);
+    struct set s = set_new(a->heap, &IDS, beat->unreachable_leaders.n, CUTS_MAX);
+    const int n_reported = s.n;
 
-    if (s.n > 0)
-        memcpy(s.v, beat->unreachable_leaders.v, (size_t)s.n * IDS.size);
+    s.n = 0;
+    for (int i = 0; i < n_reported; i++) {
+        const int32_t id = beat->unreachable_leaders.v[i];
+        const struct broker_report *leader = find_broker(a, id);
+        const bool is_new = !set_find(from->unreachable, &IDS, &id);
+
+        if (!(is_new && leader && leader->is_busy))
+            ((int32_t *)s.v)[s.n++] = id;
+    }
     return s;
 }
 
@@ -215,11 +226,12 @@ enum health_news health_note(struct broker_health *a, const struct BrokerHeartbe
     /* A heartbeat without an offset only announces a connection, and has no report. */
     if (!b || b->epoch != beat->broker_epoch || beat->current_metadata_offset < 0)
         return NEWS_NONE;
+    b->is_busy = beat->busy;
     if (set_replace(a->heap, &b->unverified, &REPLICAS,
                     listed_replicas(a->heap, beat->unverified_replicas.v, beat->unverified_replicas.n)) ||
         b->state == REPORT_AWAITED)
         news = NEWS_FOR_MOVES;
-    if (set_replace(a->heap, &b->unreachable, &IDS, unreachable_leaders(a->heap, beat)))
+    if (set_replace(a->heap, &b->unreachable, &IDS, unreachable_leaders(a, b, beat)))
         news = NEWS_OF_CUTS;
     if (set_replace(a->heap, &b->damaged, &REPLICAS, damaged_replicas(a->heap, beat)))
         news = NEWS_OF_REPLICAS;

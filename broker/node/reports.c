@@ -69,6 +69,11 @@ void report_directory_health(struct node *node, struct directory_health health)
     report_problem(node, (struct health_report){.about = ABOUT_DIRECTORY, .directory = health});
 }
 
+void report_busy(struct node *node, bool is_busy)
+{
+    report_problem(node, (struct health_report){.about = ABOUT_BUSY, .is_busy = is_busy});
+}
+
 void report_leader_health(struct node *node, struct leader_health health)
 {
     report_problem(node, (struct health_report){.about = ABOUT_LEADER, .leader = health});

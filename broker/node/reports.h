@@ -114,6 +114,10 @@ struct directory_health {
 };
 void report_directory_health(struct node *node, struct directory_health health);
 
+/* Says whether a serving loop has recently been silent because it had much work. That is no health problem,
+ * but explains why followers have had no response (data/storage/dir_watch.h). */
+void report_busy(struct node *node, bool is_busy);
+
 struct leader_health {
     int32_t id;
     /* True if the reporting event loop's fetches can't reach the leader `id`. One loop's reports about one
@@ -165,9 +169,10 @@ void report_await_health(struct node *node, enum err *result, struct msg *call);
 /* The message that carries any of the health reports above. The receiver frees the message. */
 struct health_report {
     struct report report;
-    enum { ABOUT_DIRECTORY, ABOUT_LEADER, ABOUT_REPLICA, ABOUT_OFFLINE, ABOUT_SET_ASIDE, ABOUT_WAIT } about;
+    enum { ABOUT_DIRECTORY, ABOUT_BUSY, ABOUT_LEADER, ABOUT_REPLICA, ABOUT_OFFLINE, ABOUT_SET_ASIDE, ABOUT_WAIT } about;
     union {
         struct directory_health directory;
+        bool is_busy;
         struct leader_health leader;
         struct damage_report replica;
         struct offline_report offline;

@@ -52,6 +52,8 @@ request
             EndOffset      int64    0+
     # Only weir 0.3.0 sends this list. It is ignored.
     Retired                []Replica  0+  tag=0x7007
+    # The broker has recently had so much work that it answered no fetches for a while.
+    Busy                   bool     0+  tag=0x7008
     struct Replica
         TopicId            uuid     0+
         PartitionIndex     int32    0+

@@ -22,6 +22,7 @@ struct health_reports {
     struct map offline;    /* partition_id → struct offline_report */
     VECTOR(struct health_wait) waits;
     int n_waits_sent; /* the first ones, which are older than the last heartbeat */
+    bool is_busy;
     bool is_stopped;
     void (*changed)(void *arg);
     void *arg;
@@ -150,6 +151,9 @@ static void report_receive(struct msg *msg)
     case ABOUT_DIRECTORY:
         set_directory(a, &r->directory);
         break;
+    case ABOUT_BUSY:
+        a->is_busy = r->is_busy;
+        break;
     case ABOUT_LEADER:
         set_leader(a, &r->leader);
         break;
@@ -245,6 +249,7 @@ static struct BrokerHeartbeatRequest_Replica *copy_replicas(const struct map *li
 void health_reports_fill(const struct health_reports *a, struct arena *arena,
                          struct BrokerHeartbeatRequest *out)
 {
+    out->busy = a->is_busy;
     if (!health_reports_any(a))
         return;
     fill_directories(a, arena, out);

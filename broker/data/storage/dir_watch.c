@@ -9,6 +9,12 @@
 
 enum {
     CHECK_MS = 500,
+    /* A follower reports its leader after 3 s of silence. The controller must know sooner that the leader is only busy. */
+    BUSY_AFTER_MS = 1000,
+    /* The follower then holds that report for a while. The leader's excuse has to last longer. */
+    BUSY_HOLD_MS = PROBLEM_HOLD_MAX_MS + 10000,
+    /* A loop that is silent for this many timeouts counts as blocked, even though the disks respond. */
+    BUSY_TIMEOUTS_MAX = 10,
     /* A directory with less room at the start would refuse a batch of the default max.message.bytes. */
     START_MARGIN_BYTES = 1 << 20,
     /* A full directory has room again with 1/32 of its disk, within these bounds. The lower one includes writing the reserve again. */
@@ -68,6 +74,7 @@ struct dir_watch {
     struct msg ping_call; /* returns when every serving loop has run */
     struct timed_call ping;
     struct health_problem blocked;
+    int64_t busy_until_ms; /* 0: the broker isn't reported as busy */
     struct watched_journal journal;
     struct msg *stopped; /* the call of dir_watch_stop() */
     int n_calls;         /* pings and probes in progress */
@@ -258,7 +265,7 @@ static void check_dir(struct watched_dir *d, bool loop_stalled)
     }
 }
 
-/* ---- blocked ---- */
+/* ---- blocked, or busy ---- */
 
 static void observe_loops(struct dir_watch *w, bool blocked)
 {
@@ -270,6 +277,37 @@ static void observe_loops(struct dir_watch *w, bool blocked)
         TRACE(w->node->io, serving_loops_recovered);
     for (int i = 0; i < w->n; i++)
         report(&w->v[i]);
+}
+
+static void observe_busy(struct dir_watch *w, bool symptom)
+{
+    const int64_t now_ms = loop_now(w->loop) / NS_PER_MS;
+    const bool was_busy = w->busy_until_ms > 0;
+
+    if (symptom)
+        w->busy_until_ms = now_ms + BUSY_HOLD_MS;
+    if (now_ms >= w->busy_until_ms || w->blocked.present)
+        w->busy_until_ms = 0;
+    if (was_busy != (w->busy_until_ms > 0))
+        report_busy(w->node, !was_busy);
+}
+
+/* While a serving loop is silent, each check probes the directories. So their last probes are recent. */
+static bool may_loop_wait_for_disk(const struct dir_watch *w)
+{
+    for (int i = 0; i < w->n; i++)
+        if (!timed_call_was_prompt(w, &w->v[i].probe))
+            return true;
+    return false;
+}
+
+static void check_silent_loops(struct dir_watch *w)
+{
+    const bool is_overdue = timed_call_is_overdue(w, &w->ping);
+    const bool is_endless = w->ping.waited_ms >= BUSY_TIMEOUTS_MAX * w->timeout_ms;
+
+    if (is_overdue && (may_loop_wait_for_disk(w) || is_endless))
+        observe_loops(w, true);
 }
 
 static void on_loops_responded(struct msg *call)
@@ -321,10 +359,11 @@ static void on_check_due(struct timer *timer)
     struct dir_watch *w = container_of(timer, struct dir_watch, timer);
     bool loop_stalled = w->ping.running;
 
-    if (!loop_stalled)
+    if (loop_stalled)
+        check_silent_loops(w);
+    else
         ping_loops(w);
-    else if (timed_call_is_overdue(w, &w->ping))
-        observe_loops(w, true);
+    observe_busy(w, w->ping.waited_ms >= BUSY_AFTER_MS);
     for (int i = 0; i < w->n; i++)
         check_dir(&w->v[i], loop_stalled);
     check_journal(w);

@@ -9,10 +9,16 @@
  *   directory: it writes and syncs one block. The directory hangs if the probe takes log.dir.hang.timeout.ms.
  *   The directory also hangs if no read for a request ends in that time, because such reads are short. A disk
  *   without work isn't probed, and may sleep.
- * - Blocked. A serving loop hasn't run for log.dir.hang.timeout.ms, usually because it writes to a hanging
- *   directory. That stops the loop's partitions in all directories. The broker also counts as blocked if
- *   replicas have waited that long for the epoch journal (epoch_writer.h), whether the journal hangs or
- *   fails.
+ * - Blocked. A serving loop hasn't run for log.dir.hang.timeout.ms, and the probe of some directory is slow
+ *   too. So the loop probably writes to that directory, which stops the loop's partitions in all directories.
+ *   The broker also counts as blocked if replicas have waited that long for the epoch journal
+ *   (epoch_writer.h), whether the journal hangs or fails.
+ *
+ * Busy is not blocked. If a serving loop is silent while all disks respond, the loop has much work, such as a
+ * change of thousands of partitions on a slow processor. Moving the partitions would give the loop as much
+ * work again, and so would their return. So the broker only reports that it is *busy*, which keeps its
+ * followers' complaints from moving anything (metadata/broker_health.h). Only a silence of ten timeouts counts
+ * as blocked in any case.
  *
  * If the cluster has a bucket, each check also notes the free space, to forecast how long the disks would
  * last without tiered storage. Waits are measured by counting checks and not by the clock, so a pause of the

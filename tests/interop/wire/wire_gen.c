@@ -82,6 +82,7 @@ static void without_ours(const struct proto_type *t, void *msg)
         struct BrokerHeartbeatRequest *r = msg;
 
         r->heartbeat_interval_ms = 0;
+        r->busy = false;
         r->full_log_dirs.n = r->hanging_log_dirs.n = r->damaged_replicas.n = r->unreachable_leaders.n = 0;
         r->unverified_replicas.n = r->retired.n = r->logs.n = 0;
     }

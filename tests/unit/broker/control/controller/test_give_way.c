@@ -1,6 +1,7 @@
 /* Three whole nodes, of which one is unhealthy: clients are served again soon. tests/unit/metadata/test_give_way.c tests the rules. */
 #include "broker/node/reports.h"
 #include "proto/schema/Produce.h"
+#include "tests/sim/bottlenecks.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 /* Until acks=all succeeds again. A hang is found after log.dir.hang.timeout.ms, and an active controller then needs 2 s to hand over. */
@@ -211,6 +212,40 @@ TEST(sick_node, an_unreachable_leader_hands_over_for_good)
     CHECK(!is_sick_node_in_isr(&w));
     CHECK_EQ(partition(&w)->partition_epoch, 2); /* the change, and the new leader's confirmation */
     CHECK(count_log_lines(&w, TR_isr_proposed) <= 1);
+    three_nodes_drop(&w.nodes);
+}
+
+/* Gives the sick node's serving loops that much work, and waits for a further 20 s. */
+static void keep_busy(struct world *w, int seconds)
+{
+    sim_processor(w->nodes.sim, w->sick + 1, 1);
+    sim_processor_add_work(w->nodes.sim, w->sick + 1, seconds * NS_PER_S);
+    three_nodes_run(&w->nodes, (seconds + 20) * 1000);
+}
+
+/* A leader whose loops are silent for 8 s because they have work is neither blocked nor cut off. Moving its partitions would be more work. */
+TEST(sick_node, a_busy_leader_keeps_its_partitions)
+{
+    struct world w;
+
+    world_init(&w, ROLES[0]);
+    const int32_t partition_epoch = partition(&w)->partition_epoch;
+
+    keep_busy(&w, 8);
+    CHECK(count_log_lines(&w, TR_leader_unreachable) > 0);
+    CHECK_EQ(partition(&w)->partition_epoch, partition_epoch);
+    CHECK(produce(&w));
+    three_nodes_drop(&w.nodes);
+}
+
+/* Work is an excuse for 30 s at most, so a loop that never ends its callback loses its partitions. */
+TEST(sick_node, a_leader_that_stays_busy_gives_way)
+{
+    struct world w;
+
+    world_init(&w, ROLES[0]);
+    keep_busy(&w, 32);
+    CHECK(partition(&w)->leader != w.sick + 1);
     three_nodes_drop(&w.nodes);
 }
 

@@ -20,8 +20,8 @@ enum end_state {
 struct congestion {
     size_t window;    /* the most bytes in flight; 0: no segment has passed a queue yet */
     size_t threshold; /* up to this size, the window doubles in each round trip; 0: nothing was lost yet */
-    int64_t recovers_until; /* a round trip after the window last shrank */
-    int timeouts;           /* retransmission timeouts in a row */
+    size_t dropped;   /* bytes whose loss the sender has yet to notice */
+    int timeouts;     /* retransmission timeouts in a row */
     bool awaits_timeout;
 };
 

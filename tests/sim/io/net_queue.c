@@ -1,7 +1,7 @@
 /* The access links of bottlenecks.h, and how TCP shares them. A segment waits in the outgoing queue of its sender and in the incoming queue
- * of its receiver. If one of the two is full, the segment is dropped: its bytes stay in the sender's kernel, and the window shrinks.
- * A sender that has other segments in flight tries again when the next of them arrives, as in a fast retransmit. Any other sender waits for
- * its retransmission timeout. So a copy fills the queue, and a lone heartbeat pays most for a loss. The figures are Linux's. */
+ * of its receiver. If one of the two is full, the segment is dropped, and its bytes stay in the sender's kernel. A sender that has other
+ * segments in flight notices the loss a round trip later. Until then it goes on sending, and then it shrinks its window. Any other sender
+ * waits for its retransmission timeout. So a copy overfills the queue, and a lone heartbeat pays most for that. The figures are Linux's. */
 #include "net_impl.h"
 
 enum {
@@ -77,31 +77,35 @@ static int64_t round_trip_ns(const struct conn *c)
 static void retransmit(struct sim *s, void *arg, int64_t side)
 {
     struct conn *c = arg;
+    struct congestion *g = &c->pipe[side].congestion;
+    const size_t kept = g->window * WINDOW_KEPT_PERCENT / 100;
 
-    c->pipe[side].congestion.awaits_timeout = false;
+    g->threshold = kept > WINDOW_MIN ? kept : WINDOW_MIN;
+    g->window = g->awaits_timeout ? WINDOW_MIN : g->threshold;
+    g->awaits_timeout = false;
+    g->dropped = 0;
     send_segments(c, (int)side);
     fill_kernel_buffer(&c->end[side]);
     conn_unref(c);
 }
 
-static void drop_segment(struct conn *c, int side)
+/* The losses of one round trip count as one. */
+static void drop_segment(struct conn *c, int side, size_t n)
 {
     struct congestion *g = &c->pipe[side].congestion;
-    const int64_t now = c->s->now;
+    const bool is_first = g->dropped == 0;
+    int64_t noticed_after_ns = round_trip_ns(c);
 
-    world_event(c->s, "dropped", c->end[side].node, (int64_t)c->id, (int64_t)g->window);
-    if (now >= g->recovers_until) { /* the losses of one round trip count once */
-        const size_t kept = g->window * WINDOW_KEPT_PERCENT / 100;
-
-        g->window = g->threshold = kept > WINDOW_MIN ? kept : WINDOW_MIN;
-        g->recovers_until = now + round_trip_ns(c);
-    }
-    if (c->pipe[side].wire > 0)
+    world_event(c->s, "dropped", c->end[side].node, (int64_t)c->id, (int64_t)n);
+    g->dropped += n;
+    if (!is_first)
         return;
-    conn_at(c, now + ((round_trip_ns(c) + TIMEOUT_MIN_NS) << g->timeouts), retransmit, side);
-    g->timeouts += g->timeouts < DOUBLINGS_MAX;
-    g->awaits_timeout = true;
-    g->window = WINDOW_MIN;
+    if (c->pipe[side].wire == 0) {
+        noticed_after_ns = (noticed_after_ns + TIMEOUT_MIN_NS) << g->timeouts;
+        g->timeouts += g->timeouts < DOUBLINGS_MAX;
+        g->awaits_timeout = true;
+    }
+    conn_at(c, c->s->now + noticed_after_ns, retransmit, side);
 }
 
 size_t queue_offer(struct conn *c, int side, size_t bytes)
@@ -114,25 +118,26 @@ size_t queue_offer(struct conn *c, int side, size_t bytes)
 
     if (g->window == 0 || (was_idle && g->window > WINDOW_FIRST))
         g->window = WINDOW_FIRST;
-    if (g->awaits_timeout || q->wire + n > g->window)
-        return 0;
-    if (is_full(outgoing_queue(c, side), now) || is_full(incoming_queue(c, side), now)) {
-        drop_segment(c, side);
-        return 0;
+    while (!g->awaits_timeout && g->dropped < kernel_len(q) && q->wire + g->dropped + n <= g->window) {
+        if (is_full(outgoing_queue(c, side), now) || is_full(incoming_queue(c, side), now)) {
+            drop_segment(c, side, n);
+            continue;
+        }
+        enqueue(outgoing_queue(c, side), n, now);
+        enqueue(incoming_queue(c, side), n, now);
+        g->timeouts = 0;
+        return n;
     }
-    enqueue(outgoing_queue(c, side), n, now);
-    enqueue(incoming_queue(c, side), n, now);
-    g->timeouts = 0;
-    return n;
+    return 0;
 }
 
 void queue_delivered(struct conn *c, int side, size_t n)
 {
     struct congestion *g = &c->pipe[side].congestion;
-    const bool uses_window = g->window > 0 && 2 * (c->pipe[side].wire + n) >= g->window;
+    const bool uses_window = g->window > 0 && 2 * (c->pipe[side].wire + g->dropped + n) >= g->window;
     const bool is_slow_start = g->threshold == 0 || g->window < g->threshold;
 
-    if (uses_window && c->s->now >= g->recovers_until)
+    if (uses_window)
         g->window += is_slow_start ? n : n * SEGMENT_BYTES / g->window;
     send_segments(c, side);
     fill_kernel_buffer(&c->end[side]);

@@ -66,10 +66,10 @@ static void give_order(struct world *w, enum order order, const char *what)
 
 /* ---- the slowness ---- */
 
-/* Returns one node, or all. */
+/* Returns one node, or all. A backlog fills the links of several nodes, so these seeds prefer all. */
 static uint32_t draw_slow_nodes(struct world *w)
 {
-    const bool all = one_in(w, 2);
+    const bool all = w->ballast_bytes > 0 ? !one_in(w, 4) : one_in(w, 2);
 
     tally_add(TALLY_slow_all_nodes_slow, all);
     return all ? UINT32_MAX : NODE_BIT(slow_draw(w, 1, w->n));
@@ -89,7 +89,7 @@ static void draw_slowness(struct world *w)
 
     w->worst.sync_ns = disks ? draw_up_to(w, 50, 500) * NS_PER_MS : 0;
     if (links) {
-        w->worst.link.bytes_per_s = slow_draw(w, 2000, 10000) * 1000;
+        w->worst.link.bytes_per_s = slow_draw(w, 1000, 5000) * 1000;
         w->worst.link.queue_ns = draw_up_to(w, 50, 250) * NS_PER_MS;
         w->worst.link.standing_ns = one_in(w, 2) ? slow_draw(w, 0, w->worst.link.queue_ns / 2) : 0;
     }
@@ -387,7 +387,7 @@ void scenario_slow(struct sim *s)
     else if (!w->is_slow)
         begin_slowness(w);
     run_for(w, slow_draw(w, 0, 2000));
-    for (int64_t n = slow_draw(w, w->ballast_bytes == 0, CHANGES_MAX); n > 0; n--)
+    for (int64_t n = w->ballast_bytes > 0 ? slow_draw(w, 0, 1) : slow_draw(w, 1, CHANGES_MAX); n > 0; n--)
         make_change(w);
     while (!slow_judge_check_rest(w->judge))
         tick(w);

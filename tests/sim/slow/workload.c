@@ -91,14 +91,19 @@ static void write_ballast(struct world *w, struct caller *c)
     const struct batch_record record = {.timestamp = io_wall_ms(c->io),
                                         .value = slice_of(filler, sizeof(filler))};
 
-    for (int written = 0; written < w->ballast_bytes / BALLAST_BATCH_BYTES;) {
-        const int partition = written % w->ballast_partitions;
-        const int leader = caller_leader(c, BALLAST_TOPIC, partition);
-        struct ProduceRequest *in = wire_produce_in(&c->ask, 1, PRODUCE_TIMEOUT_MS);
+    for (int partition = 0; partition < w->ballast_partitions; partition++) {
+        int leader = caller_leader(c, BALLAST_TOPIC, partition);
 
-        wire_produce_add(&c->ask, in, SLICE(BALLAST_TOPIC), partition,
-                         wire_batch(&c->ask.arena, NULL, &record, 1));
-        written += caller_produce(c, leader, 9, in) >= 0;
+        for (int64_t left = w->ballast_bytes / w->ballast_partitions; left >= BALLAST_BATCH_BYTES;) {
+            struct ProduceRequest *in = wire_produce_in(&c->ask, 1, PRODUCE_TIMEOUT_MS);
+
+            wire_produce_add(&c->ask, in, SLICE(BALLAST_TOPIC), partition,
+                             wire_batch(&c->ask.arena, NULL, &record, 1));
+            if (caller_produce(c, leader, 9, in) >= 0)
+                left -= BALLAST_BATCH_BYTES;
+            else
+                leader = caller_leader(c, BALLAST_TOPIC, partition);
+        }
     }
 }
 

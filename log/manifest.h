@@ -106,7 +106,11 @@ enum log_doubt {
     /* The log lacks no offset, but may have records that it shouldn't. Either the log has missed a tombstone
      * (clean/purges.h), or the manifest can't confirm the first segment (log_doubt_first_segment()). */
     DOUBT_WRONG_RECORDS,
-    DOUBT_NO_MANIFEST /* the log's manifest was lost or wrong, so any record may be missing */
+    DOUBT_NO_MANIFEST, /* the log's manifest was lost or wrong, so any record may be missing */
+    /* The log has no manifest, and has a gap where compaction isn't known to have run, so records probably
+     * are missing (log_doubt_gaps() in damage/gaps.h). The manifest file saves this as DOUBT_NO_MANIFEST,
+     * and weir 0.4.0 takes it for that too. */
+    DOUBT_UNEXPLAINED_GAP
 };
 
 const struct manifest_tip *log_manifest_tip(const struct log *log);

@@ -16,7 +16,8 @@ enum {
 };
 static const int DOUBT_FLAGS[] = {[DOUBT_FROM_KAFKA] = LOG_UNVERIFIED | LOG_FROM_KAFKA,
                                   [DOUBT_WRONG_RECORDS] = LOG_UNVERIFIED | LOG_WRONG_RECORDS,
-                                  [DOUBT_NO_MANIFEST] = LOG_UNVERIFIED};
+                                  [DOUBT_NO_MANIFEST] = LOG_UNVERIFIED,
+                                  [DOUBT_UNEXPLAINED_GAP] = LOG_UNVERIFIED};
 enum { ROW_COMPACTED = 1, ROW_UNSCANNED = 2 };
 
 void manifest_drop(struct manifest *m)

@@ -67,6 +67,19 @@ bool log_may_have_lost(const struct log *log, int64_t offset, bool awaits_copy)
            is_between_segments(log, offset);
 }
 
+void log_doubt_gaps(struct log *log, int64_t compacted_below)
+{
+    for (uint32_t i = 0; i + 1 < log->segments_n && log_doubt(log) == DOUBT_NO_MANIFEST; i++) {
+        const int64_t next_base = log->segments[i + 1]->base;
+        const bool has_read_later_batch = next_base < compacted_below && next_base < log_active(log)->base;
+
+        if (is_between_segments(log, next_base - 1) && !has_read_later_batch) {
+            COVER(log_has_an_unexplained_gap);
+            log_raise_doubt(log, DOUBT_UNEXPLAINED_GAP);
+        }
+    }
+}
+
 void log_note_hole(struct log *log, struct offset_range offsets)
 {
     ASSERT(offsets.first < offsets.end && !log_is_verified(log));

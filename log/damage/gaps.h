@@ -22,6 +22,13 @@ bool log_starts_within_segment(const struct log *log);
  * gap that compaction can explain gives false. With `awaits_copy`, such a gap gives true, and so does any
  * offset below log_missed_purges_below() (clean/purges.h). */
 bool log_may_have_lost(const struct log *log, int64_t offset, bool awaits_copy);
+/* Raises the DOUBT_NO_MANIFEST of a compacted log to DOUBT_UNEXPLAINED_GAP if compaction can't have left one
+ * of the gaps between its segments, which is where a lost, emptied or shortened file shows. Compaction has
+ * read no batch from the offset `compacted_below` on, and never reads the active segment. It removes a record
+ * for the sake of a later one that it has read, so it leaves no gap that reaches that far.
+ *
+ * Such a gap is no proof of damage: the checkpoint may lag, or the log may be a copy of a compacted log. */
+void log_doubt_gaps(struct log *log, int64_t compacted_below);
 /* Marks `offsets` as damaged, because they should have records that the log lacks. If they begin before the
  * log's start offset, the start offset falls to offsets.first. The log must be unverified (no manifest shows
  * it to be complete). Call this on the thread to which the log's loop has handed the log (lend.h). */

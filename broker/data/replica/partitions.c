@@ -3,6 +3,7 @@
 #include "broker/data/replica/tier/tier.h"
 #include "config/settings.h"
 #include "log/clean/purges.h"
+#include "log/damage/gaps.h"
 #include "log/manifest.h"
 #include "log/past.h"
 #include "log/set_aside.h"
@@ -92,6 +93,18 @@ void partition_configure(struct partitions *ps, struct partition *p, struct slic
     fetchers_report_sync(p);
 }
 
+/* Decides how far a log without a manifest is in doubt. Kafka notes its compaction only at the end of a pass, and a stop
+ * interrupts the pass. So any closed segment from Kafka counts as compacted. */
+static void judge_unverified_log(struct partitions *ps, struct partition *p)
+{
+    const bool is_from_kafka = partition_is_written_by_kafka(p);
+
+    if (partition_facts(ps, p).may_be_compacted)
+        log_doubt_gaps(p->log, is_from_kafka ? INT64_MAX : store_compacted_below(ps->store, p->open));
+    if (is_from_kafka)
+        log_note_written_by_kafka(p->log);
+}
+
 static void on_loaded(struct serving_loop *owner, struct open_log *o, const struct partition_id *id)
 {
     struct partitions *ps = owner->partitions;
@@ -112,8 +125,7 @@ static void on_loaded(struct serving_loop *owner, struct open_log *o, const stru
     if (p->rep.hw < log_start(p->log))
         p->rep.hw = log_start(p->log);
     followed_epoch_load(ps, p);
-    if (partition_is_written_by_kafka(p))
-        log_note_written_by_kafka(p->log);
+    judge_unverified_log(ps, p);
     move_init_partition(p);
     waits_init_partition(p);
     watchers_init_partition(p);
@@ -411,7 +423,7 @@ void partition_note_deleted(struct partition *p, int64_t offset)
 
 int64_t partition_proven_hw(const struct partition *p)
 {
-    const bool is_from_start = log_doubt(p->log) == DOUBT_NO_MANIFEST && p->rep.hw == p->from_disk.first;
+    const bool is_from_start = log_doubt(p->log) >= DOUBT_NO_MANIFEST && p->rep.hw == p->from_disk.first;
 
     return is_from_start ? log_start(p->log) : p->rep.hw;
 }
@@ -421,7 +433,7 @@ static int64_t explained_start(const struct partition *p)
 {
     const int64_t start = log_start(p->log);
 
-    if (log_doubt(p->log) != DOUBT_NO_MANIFEST || start != p->from_disk.first)
+    if (log_doubt(p->log) < DOUBT_NO_MANIFEST || start != p->from_disk.first)
         return start;
     if (partition_tier(p) && start <= partition_tier(p)->end)
         return start;

@@ -505,13 +505,13 @@ bool partition_withholds_offset(const struct partition *p, int64_t offset)
     if (log_doubt(log) <= DOUBT_FROM_KAFKA || (p->damaged && offset >= p->damaged->better.end))
         return false;
     return offset < log_missed_purges_below(log) ||
-           (log_doubt(log) == DOUBT_NO_MANIFEST && offset < p->from_disk.end &&
+           (log_doubt(log) >= DOUBT_NO_MANIFEST && offset < p->from_disk.end &&
             log_may_have_gap_near(log, offset));
 }
 
 int64_t partition_purged_below_for_followers(const struct partition *p)
 {
-    return log_doubt(p->log) == DOUBT_NO_MANIFEST ? 0 : partition_purged_below(p);
+    return log_doubt(p->log) >= DOUBT_NO_MANIFEST ? 0 : partition_purged_below(p);
 }
 
 /* A leader outside the ISR is a new process, whose image still shows what the last one led. */

@@ -100,8 +100,9 @@ static enum log_doubt read_doubt(const struct ReadReplicaResponse *out)
         return DOUBT_NONE;
     if (out->doubt == DOUBT_NONE && out->missed_purges_below > 0)
         return DOUBT_WRONG_RECORDS;
-    return out->doubt == DOUBT_FROM_KAFKA || out->doubt == DOUBT_WRONG_RECORDS ? (enum log_doubt)out->doubt
-                                                                               : DOUBT_NO_MANIFEST;
+    if (out->doubt <= DOUBT_NONE || out->doubt > DOUBT_UNEXPLAINED_GAP)
+        return DOUBT_NO_MANIFEST;
+    return (enum log_doubt)out->doubt;
 }
 
 static void take_response(struct replica_reader *r, const struct ReadReplicaResponse *out)

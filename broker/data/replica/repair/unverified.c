@@ -39,7 +39,7 @@ static void copy_segment(struct repair_round *r, const struct partition *p, bool
     COVER(unverified_log_is_copied);
     r->order.offsets = is_copied_whole(r) ? (struct offset_range){log_start(p->log), log_end(p->log)}
                                           : r->unverified.segment;
-    r->sets_aside = (differs || is_copied_whole(r)) && log_doubt(p->log) == DOUBT_NO_MANIFEST &&
+    r->sets_aside = (differs || is_copied_whole(r)) && log_doubt(p->log) >= DOUBT_NO_MANIFEST &&
                     r->order.offsets.first >= r->options.set_aside_below;
     round_start_pass(r);
 }

@@ -96,7 +96,7 @@ static bool is_usable(const struct replica_facts *other)
     return other->has_answered && (!other->is_damaged || other->is_repairing);
 }
 
-/* Rule 5. Damage in one of the two logs does point to a bad disk. */
+/* Rule 5. Damage or an unexplained gap in one of the two logs does point to a bad disk. */
 static bool is_loss_shared(const struct unverified_case *c)
 {
     each_other (other, c)
@@ -175,6 +175,15 @@ struct unverified_step unverified_decide(const struct unverified_case *c)
     return believe_or_copy(c);
 }
 
+/* `better` has a better log. A log with an unexplained gap doesn't wait until that log is verified: a follower that runs weir 0.4.0
+ * would in turn wait for its leader. */
+static bool should_lead_instead(const struct unverified_case *c, const struct replica_facts *better)
+{
+    const bool has_unexplained_gap = c->replicas->own.doubt == DOUBT_UNEXPLAINED_GAP;
+
+    return !better->is_damaged && (replica_is_verified(better) || has_unexplained_gap);
+}
+
 struct better_logs unverified_find_better_logs(const struct unverified_case *c)
 {
     struct better_logs better = {.is_known = true, .end = is_loss_shared(c) ? c->gaps_end : 0};
@@ -187,7 +196,7 @@ struct better_logs unverified_find_better_logs(const struct unverified_case *c)
             continue;
         better.end = known_end(other) > better.end ? known_end(other) : better.end;
         better.is_at_hand |= other->end >= c->replicas->hw;
-        better.may_take_over |= other->may_take_over && replica_is_verified(other) && !other->is_damaged;
+        better.may_take_over |= other->may_take_over && should_lead_instead(c, other);
     }
     return better;
 }

@@ -2,13 +2,13 @@
  * copied from another replica. The functions are pure.
  *
  * A log is unverified if no manifest proves that it is complete. enum log_doubt (log/manifest.h) has the
- * three possible reasons, from the least to the most serious. Another replica's log is "better" if it is
+ * four possible reasons, from the least to the most serious. Another replica's log is "better" if it is
  * verified or has a less serious reason, and has no lasting damage. The replicas don't vote:
  *
  * 1. A "hole" is a gap that compaction can't explain, or the offsets before the start of a log that has lost
  *    its manifest. A hole counts as damage, unless another replica has the same hole. Filling a hole
  *    (repair_rules.h) deletes nothing, so any replica may supply the records.
- * 2. A log that Kafka has written last is believed when its scan has ended.
+ * 2. A log that Kafka has written last is believed when its scan has ended, unless rule 6 applies.
  * 3. Any other log is copied from a verified replica, or from a replica that runs Kafka. The leader is the
  *    first choice.
  * 4. If no better log can be had, the log is believed. Among logs with the same reason, the leader's log is
@@ -18,6 +18,10 @@
  *    operator who has removed the files *.deleted. Then a third replica counts as better only if it is up to
  *    date. The broker doesn't wait for a third replica that is down. And a third replica whose log ends
  *    before this log's last gap may have keys whose tombstones compaction has removed.
+ * 6. A gap in a compacted log passes for the work of compaction only where compaction is known to have run.
+ *    A log with any other gap between its segments has the most serious reason, even if Kafka has written
+ *    it. So such a log replaces no log without such a gap, whichever replica leads. The election can't see
+ *    to that, because it compares only where the logs end.
  *
  * For example, broker 1 loses its manifest and a segment of a compacted log, and is elected because its log
  * is the longest. Broker 2 has its manifest, and fetches the few records that it lacks. Then broker 1 copies

@@ -100,13 +100,14 @@ static void check_whole_and_verified(struct three_nodes *w, int i, int64_t size,
 
 static const struct {
     const char *policy, *lost;
-    bool needs_manifests; /* of the other replicas: without them, the loss looks like compaction */
+    bool others_keep_manifests;
 } losses[] = {{"delete", NULL, false},
               {"compact", NULL, false},
               {"delete", FOLDER "/00000000000000000000.", false},
               {"compact", FOLDER "/00000000000000000000.", false},
               {"delete", FOLDER "/00000000000000000002.", false},
-              {"compact", FOLDER "/00000000000000000002.", true}};
+              {"compact", FOLDER "/00000000000000000002.", true},
+              {"compact", FOLDER "/00000000000000000002.", false}};
 
 static void start_node(struct three_nodes *w, int i, bool keeps_manifest)
 {
@@ -128,7 +129,7 @@ TEST_LONG_EACH(unverified_logs, only_a_replica_that_has_lost_files_copies, losse
         if (row->lost)
             three_nodes_remove_files(&w, bad, row->lost);
         for (int i = 0; i < N; i++)
-            start_node(&w, i, row->needs_manifests && i != bad);
+            start_node(&w, i, row->others_keep_manifests && i != bad);
         settle(&w);
         for (int i = 0; i < N; i++)
             check_whole_and_verified(&w, i, size, row->lost && i == bad);
@@ -206,7 +207,7 @@ TEST_LONG_EACH(unverified_logs, two_replicas_need_no_third, losses)
         if (row->lost)
             three_nodes_remove_files(&w, bad, row->lost);
         for (int i = 0; i < 2; i++)
-            start_node(&w, i, row->needs_manifests && i != bad);
+            start_node(&w, i, row->others_keep_manifests && i != bad);
         three_nodes_run(&w, 3 * WAIT_MS);
         settle(&w);
         for (int i = 0; i < 2; i++)
@@ -794,6 +795,40 @@ TEST(unverified_logs, a_replaced_log_is_set_aside)
         n_kept += set_aside == sizes[i];
     }
     CHECK_EQ(n_kept, N - 1);
+    three_nodes_drop(&w);
+}
+
+static const struct {
+    const char *
+        compaction_lag_ms; /* with "0", the leader's checkpoint says that the closed segments are compacted */
+    bool is_from_kafka;
+} emptied_leaders[] = {{"86400000", false}, {"0", false}, {"86400000", true}};
+
+/* No replica of a compacted log has a manifest. The leader's closed segments were emptied, but its log is as long as the others. That log
+ * replaces no intact log, and gets its records back. */
+TEST_EACH(unverified_logs, an_unexplained_gap_replaces_no_records, emptied_leaders)
+{
+    struct three_nodes w;
+    struct uuid topic;
+    int64_t size;
+
+    three_nodes_init(&w, 1);
+    topic = three_nodes_topic(&w, 1, N, "message.timestamp.type", "LogAppendTime");
+    three_nodes_set(&w, "segment.ms", "1000");
+    three_nodes_set(&w, "min.compaction.lag.ms", row->compaction_lag_ms);
+    three_nodes_set(&w, "cleanup.policy", "compact");
+    produce_record(&w, topic, "first", SLICE("v"));
+    produce_record(&w, topic, "second", SLICE("v"));
+    if (row->is_from_kafka) {
+        three_nodes_stop(&w, 0);
+        three_nodes_start_as_kafka(&w, 0);
+    }
+    stop_all_nodes(&w);
+    size = stored_bytes(&w, 0);
+    CHECK_OK(sim_file_cut(w.sim, 1, SEGMENT(0), 0));
+    start_without_manifests(&w);
+    for (int i = 0; i < N; i++)
+        check_whole_and_verified(&w, i, size, i == 0);
     three_nodes_drop(&w);
 }
 

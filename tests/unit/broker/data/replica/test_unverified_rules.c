@@ -39,7 +39,7 @@ static int action(const struct world *w)
 /* With any doubts, and whoever leads, some replica takes a step. And no log is believed while another one has less doubt, except Kafka's. */
 TEST(unverified_rules, replicas_never_wait_for_each_other)
 {
-    enum { DOUBTS = DOUBT_NO_MANIFEST + 1 };
+    enum { DOUBTS = DOUBT_UNEXPLAINED_GAP + 1 };
 
     for (int all = 1; all < DOUBTS * DOUBTS * DOUBTS; all++) {
         const enum log_doubt doubts[] = {all % DOUBTS, all / DOUBTS % DOUBTS, all / DOUBTS / DOUBTS};
@@ -69,6 +69,19 @@ TEST(unverified_rules, a_log_from_kafka_is_believed_after_its_scan)
     w.others[1] = (struct replica_facts){.id = 3};
     CHECK_EQ(action(&w), UNVERIFIED_BELIEVE);
     w.c.doubted_end = -1;
+    CHECK_EQ(action(&w), UNVERIFIED_WAIT);
+}
+
+/* A leader with an unexplained gap hands over to a follower that isn't verified yet, because weir 0.4.0 verifies no follower before its leader. */
+TEST(unverified_rules, a_leader_with_an_unexplained_gap_gives_way_at_once)
+{
+    struct world w;
+
+    init(&w, DOUBT_UNEXPLAINED_GAP, DOUBT_NO_MANIFEST, DOUBT_UNEXPLAINED_GAP);
+    w.others[1].may_take_over = true;
+    CHECK(!unverified_find_better_logs(&w.c).may_take_over);
+    w.others[0].may_take_over = true;
+    CHECK(unverified_find_better_logs(&w.c).may_take_over);
     CHECK_EQ(action(&w), UNVERIFIED_WAIT);
 }
 

@@ -404,6 +404,26 @@ void bad_disks_damage(struct bad_disks *b)
     }
 }
 
+void bad_disks_hit_one_node(struct bad_disks *b)
+{
+    b->hits_several = false;
+}
+
+void bad_disks_lose_disk(struct bad_disks *b, int node)
+{
+    if (bad_disks_nodes(b))
+        node = choose_node(b);
+    for (int i = 0; i < TRIES; i++) {
+        struct file_fault f =
+            new_fault(b, node, sim_below(b->s, 3) ? FILE_FAULT_emptied : FILE_FAULT_new_disk);
+
+        if (file_fault_aim_at_directory(&f) && try_fault(b, &f)) {
+            tally_add(TALLY_damage_disks_lost_after_the_manifests, b->has_removed_all_manifests);
+            return;
+        }
+    }
+}
+
 static void before_change(struct sim_watcher *w, int node, const char *path, enum sim_change change)
 {
     struct bad_disks *b = container_of(w, struct bad_disks, watcher);

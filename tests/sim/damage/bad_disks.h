@@ -38,6 +38,11 @@ void bad_disks_draw_misdirected_batches(struct bad_disks *b);
 bool bad_disks_has_misdirected_batches(struct bad_disks *b); /* then the manifests must stay */
 /* Leaves the logs of a stopped cluster as Kafka would. That is no damage. Under the second rule it does nothing. */
 void bad_disks_remove_all_manifests(struct bad_disks *b);
+/* Makes this seed follow the first rule, under which one node's disks may suffer anything. Call it before any damage. */
+void bad_disks_hit_one_node(struct bad_disks *b);
+/* Gives the node a new disk, or empties all files of a disk or of one log. The emptied files keep their names. If it is another
+ * node's turn, that node is hit instead. */
+void bad_disks_lose_disk(struct bad_disks *b, int node);
 
 /* Causes a few faults. A new turn goes to a node that is down, if there is one. */
 void bad_disks_damage(struct bad_disks *b);

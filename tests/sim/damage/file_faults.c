@@ -195,6 +195,18 @@ static bool choose_place(struct file_fault *f)
     return f->kind > FILE_FAULT_cut || aim_at_bytes(f);
 }
 
+bool file_fault_aim_at_directory(struct file_fault *f)
+{
+    const char *segment = draw_file(f, ".log");
+
+    if (!segment)
+        return false;
+    f->first = f->last = parent_of(f, segment);
+    if (f->kind == FILE_FAULT_new_disk || below(f, 4))
+        widen_to_disks(f);
+    return true;
+}
+
 void file_fault_aim_at_checksums(struct file_fault *f, const char *dir)
 {
     f->first = arena_printf(f->arena, "%s/weir-", dir);

@@ -29,6 +29,8 @@ struct file_fault {
 
 /* Chooses where the fault hits. Returns false if it has found no place. */
 bool file_fault_aim(struct file_fault *f);
+/* Aims at a whole disk that has records, or at one log's directory. Returns false if the node has no log. */
+bool file_fault_aim_at_directory(struct file_fault *f);
 /* Aims at the files in that directory which only weir writes, and by which it could notice other damage. */
 void file_fault_aim_at_checksums(struct file_fault *f, const char *dir);
 bool file_fault_hits(const struct file_fault *f, const char *path);

@@ -7,7 +7,14 @@
 #include "workload.h"
 #include <stdio.h>
 
-enum { ROUNDS = 5, STEP_MS = 250, ELECTION_TIMEOUT_MS = 4000, RESCUE_MS = 8000, HEAL_MS = 100000 };
+enum {
+    ROUNDS = 5,
+    STEP_MS = 250,
+    GLANCE_MS = 20,
+    ELECTION_TIMEOUT_MS = 4000,
+    RESCUE_MS = 8000,
+    HEAL_MS = 100000
+};
 enum ending { KILL, POWER_CUT, CLEAN_STOP, ENDINGS };
 
 struct world {
@@ -17,6 +24,7 @@ struct world {
     uint32_t held_down; /* the other nodes are started again when they end */
     uint32_t endings;   /* a bit for each that this seed has */
     bool damages_running, damages_stopped, cuts_links, keeps_machines_away;
+    bool is_biased; /* to lost manifests and a new or emptied disk */
     struct bad_disks *disks;
     struct cluster_watch *view;
     struct ledger *ledger;
@@ -239,12 +247,35 @@ static void run_outage(struct world *w)
 /* No replica has a manifest, and one may have been damaged before. */
 static void run_upgrade(struct world *w)
 {
+    const int leader = w->view->partitions[0].state.leader;
+
     for (int node = 1; node <= w->n; node++)
         take_down(w, node, CLEAN_STOP);
     demand_none(w, find_stopping, "the stop for an upgrade");
     if (!bad_disks_has_misdirected_batches(w->disks))
         bad_disks_remove_all_manifests(w->disks);
-    bad_disks_damage(w->disks);
+    if (w->is_biased) /* mostly of the preferred replica, which wins an election among equally long logs */
+        bad_disks_lose_disk(w->disks, leader > 0 && below(w, 4) ? leader : draw_node(w, UINT32_MAX));
+    if (!w->is_biased || below(w, 4) == 0)
+        bad_disks_damage(w->disks);
+    bring_back(w, 0);
+}
+
+/* Most of the time, all nodes then crash when the emptied replica has caught up, and before a checkpoint has saved the new manifests. */
+static void run_biased_upgrade(struct world *w)
+{
+    const struct viewed_partition *first = &w->view->partitions[0];
+    const enum ending how = below(w, 2) ? KILL : POWER_CUT;
+
+    run_upgrade(w);
+    if (below(w, 4) == 0)
+        return;
+    for (int ms = 0; ms < 5000 && (find_leaderless(w) || first->state.isr != first->state.replicas);
+         ms += GLANCE_MS)
+        run_for(w, GLANCE_MS);
+    run_for(w, below(w, 100));
+    for (int node = 1; node <= w->n; node++)
+        take_down(w, node, how);
     bring_back(w, 0);
 }
 
@@ -313,7 +344,7 @@ static void make_nodes(struct world *w, const struct ledger_rules *rules, int n_
         {"replica.alter.log.dirs.io.max.bytes.per.second", 5000, 50000},
         {"leader.imbalance.check.interval.seconds", 2, 20},
         {"log.flush.offset.checkpoint.interval.ms", 500, 4000},
-        {"log.roll.ms", 1000, 8000},
+        {"log.roll.ms", 1000, w->is_biased ? 3000 : 8000},
         {"log.index.interval.bytes", 0, 1500},
         {"log.segment.delete.delay.ms", 0, 2000},
         {"log.retention.check.interval.ms", 1000, 5000},
@@ -343,6 +374,8 @@ static void add_topics(struct world *w, struct workload_plan *plan)
 {
     int topics = 1 + below(w, 6);
 
+    if (w->is_biased && below(w, 3)) /* only in a compacted log can a lost segment pass unnoticed */
+        topics = 2;
     if (topics & 1)
         cluster_watch_add_topic(w->view, "plain", 1, 0);
     if (topics & 2)
@@ -384,8 +417,10 @@ static void make_world(struct world *w)
     make_nodes(w, &rules, n_dirs);
     w->disks = bad_disks_new(w->s, w->nodes, w->n, 0);
     bad_disks_draw_misdirected_batches(w->disks);
+    if (w->is_biased)
+        bad_disks_hit_one_node(w->disks);
     w->view = bad_disks_view(w->disks);
-    for (int node = 1, apart = below(w, 2); apart && node <= w->n; node++)
+    for (int node = 1, apart = below(w, w->is_biased ? 8 : 2); apart && node <= w->n; node++)
         bad_disks_separate_metadata(w->disks, node);
     add_topics(w, &plan);
     w->ledger = ledger_new(w->disks, rules);
@@ -394,18 +429,26 @@ static void make_world(struct world *w)
 
 void scenario_outages(struct sim *s)
 {
-    struct world w = {.s = s};
+    /* The seed's lowest bit chooses the clients' library, so the bias takes the next bit. */
+    struct world w = {.s = s, .is_biased = sim_seed(s) % 4 < 2};
 
     make_world(&w);
     run_for(&w, 0);
     SIM_CHECK(sim_run(s, workload_has_begun, w.workload, HEAL_MS * NS_PER_MS),
               "the new cluster takes no writes");
     demand_none(&w, find_flaw, "the first start");
-    run_for(&w, below(&w, 6000));
-    if (below(&w, 10) == 0)
+    run_for(&w, below(&w, 6000) + (w.is_biased ? 2000 : 0)); /* the bias needs closed segments */
+    if (w.is_biased)
+        run_biased_upgrade(&w);
+    else if (below(&w, 10) == 0)
         run_upgrade(&w);
-    for (int rounds = 2 + below(&w, ROUNDS - 1); rounds > 0; rounds--)
-        run_round(&w);
+    for (int rounds = 2 + below(&w, ROUNDS - 1); rounds > 0; rounds--) {
+        /* Without the manifests, damage that isn't repaired yet could become invisible. */
+        if (w.is_biased && below(&w, 4) == 0 && !run_until_none(&w, find_bad_disk, 5000))
+            run_biased_upgrade(&w);
+        else
+            run_round(&w);
+    }
     if (w.damages_running && below(&w, 3) == 0 && !run_until_none(&w, find_leaderless, 5000))
         bad_disks_damage(w.disks); /* no restart helps to find this */
     await_healing(&w);

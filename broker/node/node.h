@@ -37,6 +37,7 @@
 #include "base/containers/map.h"
 #include "base/io.h"
 #include "broker/node/fenced_brokers.h"
+#include "broker/node/lease.h"
 #include "broker/node/state_memory.h"
 #include "config/config.h"
 #include "metadata/image.h"
@@ -203,6 +204,8 @@ struct node {
     struct seen_addresses *seen_addresses; /* net/seen_addresses.h */
     /* The memory for state that clients create, such as groups (node/state_memory.h). */
     struct state_memory state_memory;
+    /* Says whether this broker may have been fenced, and so replaced as a leader (node/lease.h). */
+    struct lease lease;
     /* This broker's reports about its logs of partitions without a leader; only the control loop uses this
      * field. */
     struct log_reports *log_reports;

@@ -615,6 +615,7 @@ struct node *server_start(struct io *io, const struct server_options *options)
         &(struct directory_reports_ops){.failed = on_dir_failed, .flushed = on_dirs_reported, .arg = s});
     n->seen_addresses = heap_alloc(n->heap, sizeof(*n->seen_addresses));
     n->lost_brokers = lost_brokers_new(n->heap);
+    lease_init(&n->lease);
     s->isr_changes = isr_changes_new(n, s->control_loop);
     n->tier_inbox = tier_changes_inbox(n, s->control_loop);
     n->isr_inbox = isr_changes_inbox(s->isr_changes);

@@ -235,8 +235,15 @@ static void note_fast_heartbeat(struct msg *call)
 {
     const struct request *r = container_of(call, struct fast_heartbeat, call)->request;
     struct controller_tasks *t = control_tasks(r->net->node->control);
+    const struct control *control = t->node->control;
+    const struct BrokerHeartbeatRequest *in = r->in;
+    struct BrokerHeartbeatResponse *out = r->out;
 
-    broker_liveness_fast_heartbeat(t->liveness, r->in, now_ms(t));
+    broker_liveness_fast_heartbeat(t->liveness, in, now_ms(t));
+    out->lease_ms = (int32_t)broker_liveness_lease_ms(t->liveness, in->broker_id, in->broker_epoch,
+                                                      control_quorum_view(control).leader);
+    if (out->lease_ms > 0)
+        out->metadata_offset = control_image(control)->offset;
     loop_return(call);
 }
 

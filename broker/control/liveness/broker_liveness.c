@@ -238,6 +238,17 @@ void broker_liveness_fast_heartbeat(struct broker_liveness *w, const struct Brok
     b->silent = false;
 }
 
+int64_t broker_liveness_lease_ms(const struct broker_liveness *w, int32_t id, int64_t epoch,
+                                 int32_t active_controller)
+{
+    const struct known_broker *b = broker_find_epoch(w, id, epoch);
+    const bool may_promise = w->leads || id == active_controller;
+
+    if (!may_promise || !b || b->fencing || image_broker(w->image, id)->reg.fenced)
+        return 0;
+    return liveness_session_ms(&b->evidence, &w->rules);
+}
+
 void broker_liveness_probed(struct broker_liveness *w, int32_t id, int64_t epoch, bool refused,
                             int64_t now_ms)
 {

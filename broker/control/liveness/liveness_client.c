@@ -1,6 +1,7 @@
 #include "broker/control/liveness/liveness_client.h"
 #include "base/call.h"
 #include "base/check.h"
+#include "base/trace.h"
 #include "broker/control/voters/raft_transport.h"
 #include "broker/peer/channel.h"
 #include "broker/peer/leader_apis.h"
@@ -20,6 +21,7 @@ struct voter_connection {
     struct arena arena;
     struct backoff backoff;
     int64_t sent_epoch; /* the broker epoch that was sent on this connection; -1: none, or it is due again */
+    int64_t sent_ms;    /* when the last heartbeat was sent */
     bool sending;
     bool wanted; /* it is a voter */
     bool dead;   /* reported dead */
@@ -124,12 +126,23 @@ static void send_heartbeat_if_needed(struct voter_connection *at)
                                   .arena = &at->arena,
                                   .done = heartbeat_done};
     at->sending = true;
+    at->sent_ms = loop_now(p->net->loop) / NS_PER_MS;
     channel_send(p->channel, &at->call);
 }
 
 static void on_retry(struct timer *timer)
 {
     send_heartbeat_if_needed(container_of(timer, struct voter_connection, backoff.timer));
+}
+
+static void renew_lease(const struct voter_connection *at, const struct BrokerHeartbeatResponse *out)
+{
+    struct node *node = at->liveness->node;
+    const struct lease_grant grant = {
+        .asked_ms = at->sent_ms, .length_ms = out->lease_ms, .metadata_offset = out->metadata_offset};
+
+    if (grant.length_ms > 0)
+        lease_renew(&node->lease, &grant, io_clock(node->io) / NS_PER_MS);
 }
 
 /* Any response, even an error, means that the voter now counts this connection for this broker. */
@@ -147,6 +160,7 @@ static void heartbeat_done(struct node_call *call)
         backoff_wait(&at->backoff, at->liveness->net->loop);
         return;
     }
+    renew_lease(at, call->out);
     post_voter_status(at, false);
     backoff_reset(&at->backoff);
     at->sent_epoch = at->in.broker_epoch;
@@ -199,7 +213,11 @@ static void send_heartbeats(struct liveness_client *p)
 
 static void on_repeat_timer(struct timer *timer)
 {
-    send_heartbeats(container_of(timer, struct liveness_client, repeat));
+    struct liveness_client *p = container_of(timer, struct liveness_client, repeat);
+
+    if (lease_tick(&p->node->lease, loop_now(p->net->loop) / NS_PER_MS))
+        TRACE(p->node->io, lease_not_renewed, LEASE_PATIENCE_MS / 1000);
+    send_heartbeats(p);
 }
 
 struct voter_update {

@@ -10,14 +10,15 @@
  *                                        └── again when the connection ended, with a new epoch, or by timer
  *
  * Voters:    all voters in the quorum's newest list, including the active controller.
- * Heartbeat: the heartbeat's CurrentMetadataOffset is -1, so it never unfences this broker, and its response
- *            isn't used. The active controller may close the connection to see whether the broker is alive.
+ * Heartbeat: the heartbeat's CurrentMetadataOffset is -1, so it never unfences this broker.
+ *            The active controller may close the connection to see whether the broker is alive.
  *            The broker then reconnects after LIVENESS_RECONNECT_DELAY_MS.
  * Fast:      if broker.heartbeat.interval.ms is below FULL_HEARTBEAT_MS, the heartbeat names that interval,
  *            and is repeated at that interval. Such a *fast* heartbeat only says that the process runs. It
  *            waits neither for this node's control loop nor for a commit of the controller. The *full*
  *            heartbeats are Kafka's usual ones, which carry the broker's state and which the active
  *            controller decides. registration/registration.h sends those.
+ * Lease:     the response to a fast heartbeat renews this broker's lease (node/lease.h).
  * Kafka:     a voter that runs Apache Kafka gets the connection, but no heartbeat, because Kafka would take
  *            the offset -1 for this broker's progress.
  * Reports:   ops.voter_dead() reports a voter as dead when the voter's port refuses connections, and as alive

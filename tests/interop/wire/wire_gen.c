@@ -117,8 +117,11 @@ static void without_ours(const struct proto_type *t, void *msg)
     }
     if (t == &DescribeClusterResponse_type)
         ((struct DescribeClusterResponse *)msg)->schema_registry = SLICE_NULL;
-    if (t == &BrokerHeartbeatResponse_type)
-        ((struct BrokerHeartbeatResponse *)msg)->metadata_max_bytes = 0;
+    if (t == &BrokerHeartbeatResponse_type) {
+        struct BrokerHeartbeatResponse *r = msg;
+
+        r->metadata_max_bytes = r->metadata_offset = r->lease_ms = 0;
+    }
     if (t == &InitializeShareGroupStateRequest_type)
         ((struct InitializeShareGroupStateRequest *)msg)->owner = SLICE_NULL;
     if (t == &DescribeLogDirsRequest_type)

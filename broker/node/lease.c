@@ -1,0 +1,58 @@
+#include "broker/node/lease.h"
+
+enum { ANY_METADATA = -1 };
+
+void lease_init(struct lease *lease)
+{
+    *lease = (struct lease){.end_ms = INT64_MAX, .metadata_offset = ANY_METADATA};
+}
+
+static bool has_lost_patience(const struct lease *lease)
+{
+    return lease->missed_ms >= LEASE_PATIENCE_MS;
+}
+
+/* The offset is stored before the end, and lease_holds() loads the two in the opposite order. So a loop that
+ * sees the new end also sees the new offset. */
+void lease_renew(struct lease *lease, const struct lease_grant *grant, int64_t now_ms)
+{
+    const int64_t end_ms = grant->asked_ms + grant->length_ms;
+
+    if (end_ms <= now_ms || end_ms <= lease->granted_end_ms)
+        return;
+    if (now_ms >= lease->granted_end_ms)
+        atomic_store(&lease->metadata_offset, grant->metadata_offset);
+    atomic_store(&lease->end_ms, end_ms);
+    lease->granted_end_ms = end_ms;
+    lease->length_ms = grant->length_ms;
+    if (has_lost_patience(lease))
+        lease->missed_ms = 0;
+}
+
+bool lease_tick(struct lease *lease, int64_t now_ms)
+{
+    const int64_t elapsed_ms = now_ms - lease->ticked_ms;
+    const bool was_paused = elapsed_ms >= lease->length_ms;
+    const bool was_missed = atomic_exchange(&lease->was_missed, false);
+    const bool had_lost_patience = has_lost_patience(lease);
+
+    lease->ticked_ms = now_ms;
+    if (was_paused || !(was_missed || had_lost_patience))
+        lease->missed_ms = 0;
+    else
+        lease->missed_ms += elapsed_ms;
+    if (!has_lost_patience(lease))
+        return false;
+    /* The broker grants itself one lease after another, so that it still notices a pause. */
+    atomic_store(&lease->metadata_offset, ANY_METADATA);
+    atomic_store(&lease->end_ms, now_ms + lease->length_ms);
+    return !had_lost_patience;
+}
+
+bool lease_holds(struct lease *lease, int64_t image_offset, int64_t now_ms)
+{
+    if (now_ms < atomic_load(&lease->end_ms) && image_offset >= atomic_load(&lease->metadata_offset))
+        return true;
+    atomic_store(&lease->was_missed, true);
+    return false;
+}

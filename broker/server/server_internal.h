@@ -94,7 +94,8 @@ struct server {
     struct arena arena;
     int64_t broker_epoch;
     enum phase phase;
-    bool leaving; /* a controlled shutdown is in progress */
+    bool leaving;    /* a controlled shutdown is in progress */
+    bool hands_over; /* the stop was asked for, so it first lets the followers copy the last records */
     /* True if this broker's logs may have lacked records when the stop began (server_may_lack_records()). The
      * value is stored in the marker file of the clean shutdown. */
     bool may_lack_records;

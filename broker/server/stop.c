@@ -11,6 +11,15 @@
 #include "net/client/client_security.h"
 #include <stdio.h>
 
+/* After a fatal error, the sooner this broker is gone, the sooner its partitions get other leaders. */
+static void hand_over_partitions(struct serving_loop *d, struct msg *call)
+{
+    if (server_of(d->node)->hands_over && d->partitions)
+        partitions_hand_over(d->partitions, call);
+    else
+        loop_return(call);
+}
+
 static void stop_monitor(struct server *s, struct msg *call)
 {
     if (s->node.monitor)
@@ -147,6 +156,8 @@ static void stop_handling_signals(struct server *s, struct msg *call)
 }
 
 const struct stage STOP_STAGES[] = {
+    /* Let the followers copy the last records, while they can still connect. */
+    {.each_serving = hand_over_partitions},
     /* Take no new work. */
     {.control = stop_monitor},
     {.acceptor = close_listeners},
@@ -195,6 +206,7 @@ void server_stop(struct server *s, const char *why)
         return;
     if (!s->leaving)
         s->may_lack_records = server_may_lack_records(s);
+    s->hands_over = s->leaving && s->phase == RUNNING && s->why == E_OK;
     s->phase = STOPPING;
     service_notify_stopping(s);
     if (s->node.bucket)

@@ -36,11 +36,19 @@ static void on_broker_changed(void *arg, const struct image_broker *before, cons
 {
     struct net_loop *n = arg;
 
-    if (!before || before->reg.fenced ||
-        (after && !after->reg.fenced && after->reg.epoch == before->reg.epoch))
+    if (!before)
         return;
-    fenced_brokers_add(&n->fenced, n->node->heap, before->reg.id, loop_now(n->loop));
-    if (n->serving)
+    const bool is_same_process = after && after->reg.epoch == before->reg.epoch;
+    const bool has_gone = !before->reg.fenced && (!is_same_process || after->reg.fenced);
+    /* A broker that shuts down closes its connections itself, once its followers have its last records. If its
+     * machine vanishes first, the connections are closed when the broker registers again. */
+    const bool shuts_down = is_same_process && after->reg.in_controlled_shutdown;
+    const bool has_shut_down = !is_same_process && before->reg.in_controlled_shutdown;
+    const bool must_disconnect = (has_gone && !shuts_down) || has_shut_down;
+
+    if (has_gone)
+        fenced_brokers_add(&n->fenced, n->node->heap, before->reg.id, loop_now(n->loop));
+    if (must_disconnect && n->serving)
         channels_disconnect_broker(n->serving, before->reg.id);
 }
 

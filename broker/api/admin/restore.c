@@ -158,7 +158,7 @@ void restore_records(struct request *r)
         out->topic_defaults = topic_defaults_text(r->net->config, &r->arena);
     s = scatter_new(r, restore_part, shard_await_remote, respond_with_offsets);
     s->use = FOR_APPENDING;
-    s->yields_to_disk = true;
+    s->may_hold_appends = true;
     PROTO_ARRAY_NEW(&r->arena, RestoreRecordsResponse_Partition, out->partitions, in->partitions.n);
     for (int i = 0; i < in->partitions.n; i++)
         add_part(s, &in->partitions.v[i], &out->partitions.v[i]);

@@ -9,6 +9,7 @@
  *  4. With log.durable or flush.messages, the shard waits for a flush, which it shares with other appends (storage/flush.h).
  *  5. With acks=all, each batch waits until the high watermark has passed it (replica/waits.c). The next fetch of a follower
  *     is its acknowledgement: partition_on_follower_fetch() in replica/isr.c may raise the high watermark.
+ *     With acks=1, a batch waits only if this broker may have been replaced as the leader (node/lease.h).
  * On the request's loop again:
  *  6. When all shards are back, respond_to_produce() sends the response. If a disk is behind, the connection then pauses as for a quota.
  *
@@ -255,7 +256,7 @@ void produce(struct request *r)
 
     sc->must_finish = true; /* respond_to_produce() frees the recompressed batches */
     sc->use = FOR_APPENDING;
-    sc->yields_to_disk = true;
+    sc->may_hold_appends = true;
     s->scatter = sc;
     s->batches.request = r;
     s->batches.done = on_batches_checked;
@@ -386,14 +387,21 @@ static void count_down_appends(struct shard *shard)
 
 /* ---- 4. wait for the flush ---- */
 
-/* After a change of the leader epoch, another leader may have overwritten the records. */
-static enum err check_still_leader(const struct partition *p, const struct produce_part *part)
+static bool is_committed(const struct partition *p, const struct produce_part *part)
+{
+    return replication_has_committed(partition_replication(p), part->leader_epoch, part->last_offset);
+}
+
+/* After a change of the leader epoch, another leader may have overwritten the records, unless they had committed. */
+static enum err check_not_overwritten(const struct partition *p, const struct produce_part *part)
 {
     const struct replication *r = p ? partition_replication(p) : NULL;
 
     if (!r)
         return E_UNKNOWN_TOPIC_OR_PARTITION;
-    return r->role == ROLE_LEADER && r->leader_epoch == part->leader_epoch ? E_OK : E_NOT_LEADER_OR_FOLLOWER;
+    const bool still_leads = r->role == ROLE_LEADER && r->leader_epoch == part->leader_epoch;
+
+    return still_leads || is_committed(p, part) ? E_OK : E_NOT_LEADER_OR_FOLLOWER;
 }
 
 /* The flush may have failed, so this checks that the batches are on disk. */
@@ -408,7 +416,7 @@ static void on_shard_flushed(struct msg *call)
         if (it->err || !part->must_flush)
             continue;
         p = partition_find_loaded(shard->owner->partitions, &it->id);
-        it->err = check_still_leader(p, part);
+        it->err = check_not_overwritten(p, part);
         if (!it->err && partition_synced(p) <= part->last_offset)
             it->err = E_KAFKA_STORAGE_ERROR;
     }
@@ -449,20 +457,25 @@ static void await_replicas(struct shard *shard)
     struct partitions *ps = shard->owner->partitions;
     const struct produce *s = shard->scatter->state;
 
-    for (struct scatter_item *it = shard->first; it && s->acks == ACKS_ALL; it = it->next) {
+    for (struct scatter_item *it = shard->first; it && s->acks != 0; it = it->next) {
         struct produce_part *part = container_of(it, struct produce_part, item);
         struct partition *p = partition_find_loaded(ps, &it->id);
 
         if (!it->err)
-            it->err = check_still_leader(p, part);
-        if (it->err || part->last_offset < partition_hw(p))
+            it->err = check_not_overwritten(p, part);
+        if (it->err || is_committed(p, part))
+            continue;
+        if (s->acks == 1 && partition_may_acknowledge_alone(p))
             continue;
         shard_hold(shard);
         part->shard = shard;
         part->hw.last_offset = part->last_offset;
         part->hw.deadline = loop_now(shard->owner->loop) + s->timeout_ms * NS_PER_MS;
         part->hw.done = on_part_replicated;
-        partition_wait_for_hw(ps, p, &part->hw);
+        if (s->acks == 1)
+            partition_wait_for_lease(ps, p, &part->hw);
+        else
+            partition_wait_for_hw(ps, p, &part->hw);
     }
     shard_await_remote(shard);
 }

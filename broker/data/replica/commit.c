@@ -136,6 +136,8 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
     enum err err = partition_check_prepared(ps, p);
 
     ASSERT(p->rep.role == ROLE_LEADER && p->n_truncations == 0 && a->origin != LOG_FROM_LEADER);
+    if (handover_refuses_appends(p))
+        return E_NOT_LEADER_OR_FOLLOWER;
     if (!err && (may_lack_sequence(ps, p, a) || local_tier_may_hide_duplicate(p, a->bytes)))
         err = E_KAFKA_STORAGE_ERROR;
     /* Requests wait for descriptors in scatter.c, but a transaction's first batch is appended later. Its producer retries. */

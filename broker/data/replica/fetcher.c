@@ -812,6 +812,15 @@ void fetchers_report_sync(struct partition *p)
         move_to_end(&s->changed, p);
 }
 
+bool fetchers_is_failing(const struct partition *p)
+{
+    const struct following *f = &p->following;
+
+    if (!f->leader || f->failures > 0)
+        return true;
+    return f->stream && f->stream->failed;
+}
+
 void fetchers_forget(struct partition *p)
 {
     stop_following(p);

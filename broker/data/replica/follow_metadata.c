@@ -86,6 +86,8 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
         return;
     if (p->n_truncations > 0) /* the end of the truncation calls this again */
         return;
+    if (handover_delays_metadata(ps, p, topic, ip))
+        return;
     if (ip->leader == self && p->rep.role == ROLE_NONE && p->rep.n > 0 && partitions_is_image_current(ps) &&
         cut_made_up_epochs(ps, p, ip->leader_epoch))
         return;
@@ -189,6 +191,30 @@ static bool may_delete_reassigned(const struct partitions *ps)
     return ps->follow_metadata.registered && ps->follow_metadata.has_stayed_active;
 }
 
+static void remove_reassigned(struct partitions *ps, const struct image_topic *topic,
+                              const struct image_partition *ip)
+{
+    struct partition *p = find_loaded_partition(ps, topic, partition_index(ip));
+    const bool is_certain = may_delete_reassigned(ps);
+
+    /* A later image could make the removal seem more certain than it is, so only a certain one may wait. */
+    if (p && is_certain && !ps->follow_metadata.maybe_from_backup &&
+        handover_delays_metadata(ps, p, topic, ip))
+        return;
+    remove_replica(ps, topic, partition_index(ip), E_NOT_LEADER_OR_FOLLOWER, is_certain);
+}
+
+void partition_apply_or_remove(struct partitions *ps, struct partition *p)
+{
+    const struct image_topic *topic = image_topic_by_id(ps->owner->image, p->id.topic_id);
+    const struct image_partition *ip = image_partition(topic, p->id.index);
+
+    if (ids_has(partition_replicas(ip), ps->owner->node->id))
+        partition_apply_metadata(ps, p);
+    else
+        remove_reassigned(ps, topic, ip);
+}
+
 static void on_partition_changed(void *arg, const struct image_topic *topic,
                                  const struct image_partition *before, const struct image_partition *after)
 {
@@ -199,8 +225,7 @@ static void on_partition_changed(void *arg, const struct image_topic *topic,
     if (ids_has(partition_replicas(after), ps->owner->node->id))
         apply_replica_change(ps, topic, after, !before);
     else
-        remove_replica(ps, topic, partition_index(after), E_NOT_LEADER_OR_FOLLOWER,
-                       may_delete_reassigned(ps));
+        remove_reassigned(ps, topic, after);
 }
 
 /* A broker was fenced or unfenced, or has registered again: it may be a follower of partitions that are led here.
@@ -311,6 +336,7 @@ void partitions_on_new_image(struct partitions *ps, const struct published *old,
         image_diff(
             old->image, now->image,
             &(struct image_diff){.config = on_config_changed, .arg = &(struct configs_walk){.ps = ps}});
+    handovers_check(ps);
     ps->follow_metadata.has_image = true;
     ps->follow_metadata.registered |= partitions_is_image_current(ps);
 }

@@ -140,6 +140,7 @@ static void on_loaded(struct serving_loop *owner, struct open_log *o, const stru
 void partition_unload(struct partitions *ps, struct partition *p, enum err err)
 {
     waits_end(p, err);
+    handover_forget(p);
     watchers_wake_all(p);
     table_remove(ps, p);
     fetchers_forget(p);
@@ -154,13 +155,17 @@ void partition_unload(struct partitions *ps, struct partition *p, enum err err)
 
 /* ---- finding ---- */
 
-/* Returns the topic if the image has a replica of the partition on this broker. */
-static const struct image_topic *topic_of_replica(const struct partitions *ps, const struct partition_id *id)
+/* Returns the topic if this broker has a replica of the partition. A replica that was reassigned to another
+ * broker stays loaded until its handover has ended. */
+static const struct image_topic *topic_of_replica(struct partitions *ps, const struct partition_id *id)
 {
     const struct image_topic *topic = image_topic_by_id(ps->owner->image, id->topic_id);
     const struct image_partition *ip = topic ? image_partition(topic, id->index) : NULL;
 
-    return ip && ids_has(partition_replicas(ip), ps->owner->node->id) ? topic : NULL;
+    if (!ip)
+        return NULL;
+    return ids_has(partition_replicas(ip), ps->owner->node->id) || partition_find_loaded(ps, id) ? topic
+                                                                                                 : NULL;
 }
 
 /* Loads a partition that this broker leads, if that takes no job. The result is the error for the case that *out stays NULL. */
@@ -545,6 +550,7 @@ struct partitions *partitions_new(struct serving_loop *owner)
     turns_init(&ps->scatter.steps, ps->heap);
     turns_init(&ps->scatter.held, ps->heap);
     waits_init(ps);
+    handovers_init(ps);
     isr_init(ps);
     leaderless_init(ps, seed);
     transaction_gate_init(ps, seed);
@@ -567,6 +573,7 @@ void partitions_stop_replication(struct partitions *ps, struct msg *call)
 {
     struct call_group *g = call_group_new(ps->heap, ps->owner->loop, call);
 
+    handovers_stop(ps);
     ps->stopping = true;
     leaderless_stop(ps);
     end_all_waits(ps);

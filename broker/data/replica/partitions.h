@@ -35,6 +35,9 @@ void partitions_on_new_image(struct partitions *ps, const struct published *old,
 /* Returns true once the metadata has shown this process as a registered broker. Until then, the leaderships
  * in the metadata are those that this broker had before its restart. */
 bool partitions_registered(const struct partitions *ps);
+/* Prepares a planned stop. Partitions with followers take no further records. Completes `call` when the
+ * followers have all records, or after a second (handover.c). */
+void partitions_hand_over(struct partitions *ps, struct msg *call);
 /* Stops fetching from leaders, ends all waits for the high watermark, and then completes `call`. Followers
  * can't fetch from a broker that stops, so without this the stop would wait for the timeouts of the
  * producers' requests. */
@@ -144,7 +147,7 @@ bool partition_confirm_end(struct partitions *ps, struct partition *p, int64_t o
  * then wait for that sync.
  *
  * The errors are those of log_append(). E_KAFKA_STORAGE_ERROR is also returned if damage in the log may hide
- * the producer's last batch. */
+ * the producer's last batch, and E_NOT_LEADER_OR_FOLLOWER while this broker hands the partition over. */
 enum err partition_append(struct partitions *ps, struct partition *p, struct log_append *a);
 /* Turns `err`, the result of appending one batch of a Produce request, into the error to send to the
  * producer. The result is `err`, except that OUT_OF_ORDER_SEQUENCE_NUMBER becomes an error that producers
@@ -190,11 +193,18 @@ struct hw_wait {
     /* If true, the wait fails when the ISR is below min.insync.replicas, and doesn't wait for replicas to
      * return. */
     bool ends_below_min_isr;
+    const struct partition *lease_for; /* set by partition_wait_for_lease(); NULL for all other waits */
     void (*done)(struct hw_wait *w, enum err err);
 };
 /* Calls w->done when the high watermark has passed w->last_offset, and also the offsets of the partition's
  * earlier waits. */
 void partition_wait_for_hw(struct partitions *ps, struct partition *p, struct hw_wait *w);
+/* Returns true if this leader may acknowledge records that no follower has yet, as acks=1 allows. That needs
+ * the broker's lease (node/lease.h), and the metadata must name no successor. */
+bool partition_may_acknowledge_alone(const struct partition *p);
+/* Like partition_wait_for_hw(), but the wait also succeeds once partition_may_acknowledge_alone() is true. The
+ * wait needs no deadline, because the broker soon goes on without a lease. */
+void partition_wait_for_lease(struct partitions *ps, struct partition *p, struct hw_wait *w);
 /* Calls w->done when all live replicas have deleted the records before w->last_offset. */
 void partition_wait_deleted(struct partitions *ps, struct partition *p, struct hw_wait *w);
 

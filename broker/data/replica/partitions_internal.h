@@ -50,6 +50,24 @@ struct loop_waits {
     int64_t timer_due; /* INT64_MAX if the timer isn't set */
 };
 
+struct partition_handover {
+    /* ---- handover.c's own ---- */
+    enum {
+        HANDOVER_NONE,
+        HANDOVER_WAITING, /* the replica keeps its role, although the metadata may name another leader */
+        HANDOVER_ENDING   /* the replica is applying that metadata */
+    } state;
+    struct list link; /* in loop_handovers.waiting */
+    int64_t deadline; /* of the wait, by the loop's clock */
+};
+struct loop_handovers {
+    /* ---- handover.c's own ---- */
+    struct list waiting;
+    struct timer check; /* set while `waiting` isn't empty */
+    bool is_stopping;
+    struct msg *stopped; /* the call of partitions_hand_over(), until no replica waits */
+};
+
 struct partition_watchers {
     /* ---- watchers.c's own ---- */
     /* The waiting fetches that this partition has to wake at its next change, in one list for consumers and
@@ -179,6 +197,7 @@ struct partition {
     struct partition_commit commit;
     struct partition_followed followed;
     struct partition_waits waits;
+    struct partition_handover handover;
     struct partition_watchers watchers;
     struct partition_read_checks read_checks[WATCH_KINDS];
     struct partition_resignation resignation;
@@ -196,7 +215,7 @@ struct loop_scatter {
     struct turns steps;
     struct msg next_step; /* posted while `steps` isn't empty */
     /* The parts of requests (shards, scatter.h) that wait on this event loop until a disk has caught up with
-     * its writes (shard.turn.link). */
+     * its writes, or a handover has ended (shard.turn.link). */
     struct turns held;
     struct msg next_release;
     bool has_next_release;
@@ -217,6 +236,7 @@ struct partitions {
     struct loop_follow_metadata follow_metadata;
     struct loop_scatter scatter;
     struct loop_waits waits;
+    struct loop_handovers handovers;
     struct loop_read_checks read_checks;
     struct loop_isr isr;
     struct loop_leaderless leaderless;
@@ -257,6 +277,24 @@ const struct image_partition *partition_in_image(const struct partitions *ps, co
 /* Applies the role, the epochs and the ISR from the newest metadata image to a loaded partition, if the image
  * still has the partition. */
 void partition_apply_metadata(struct partitions *ps, struct partition *p);
+/* Like partition_apply_metadata(), but removes the replica if it was reassigned to another broker. */
+void partition_apply_or_remove(struct partitions *ps, struct partition *p);
+
+/* handover.c */
+void handovers_init(struct partitions *ps);
+/* Returns true if the replica must not apply the metadata `ip` yet, because the old leader is finishing its
+ * epoch. handover.c calls partition_apply_or_remove() when the wait is over. */
+bool handover_delays_metadata(struct partitions *ps, struct partition *p, const struct image_topic *topic,
+                              const struct image_partition *ip);
+/* Returns true if this leader is finishing its epoch, and so takes no further records. */
+bool handover_refuses_appends(const struct partition *p);
+bool handovers_are_waiting(const struct partitions *ps);
+/* Returns true if this replica will lead as soon as the old leader has finished its epoch. */
+bool handover_holds_producers(const struct partition *p);
+/* Ends the waits that have lost their reason. Call it after each new metadata image. */
+void handovers_check(struct partitions *ps);
+void handover_forget(struct partition *p);
+void handovers_stop(struct partitions *ps);
 
 /* followed_epoch.c */
 void followed_epoch_load(struct partitions *ps, struct partition *p);

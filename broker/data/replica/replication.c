@@ -12,6 +12,7 @@ void replication_init(struct replication *r, int32_t self, int64_t end, int64_t 
                               .leader = -1,
                               .leader_epoch = -1,
                               .partition_epoch = -1,
+                              .led_epoch = -1,
                               .end = end,
                               .hw = hw < end ? hw : end,
                               .min_isr = 1,
@@ -109,6 +110,23 @@ bool replication_commits_alone(const struct replication *r, int64_t now_ms)
         if (hw_waits_for(r, &r->followers[i], now_ms))
             return false;
     return r->role == ROLE_LEADER && replication_enough(r) && !r->owes_epoch;
+}
+
+bool replication_has_committed(const struct replication *r, int32_t leader_epoch, int64_t offset)
+{
+    if (r->role == ROLE_LEADER && leader_epoch == r->leader_epoch)
+        return offset < r->hw;
+    return leader_epoch == r->led_epoch && offset < r->led_hw;
+}
+
+bool replication_is_drained(const struct replication *r, int64_t log_end)
+{
+    if (r->hw >= log_end)
+        return true;
+    for (const struct replica *f = r->followers; f < r->followers + r->n; f++)
+        if ((f->in_isr || f->proposed) && f->end < log_end)
+            return false;
+    return !replication_enough(r); /* rule 5 stops the high watermark for good */
 }
 
 /* Returns true if the high watermark rose. */
@@ -212,6 +230,10 @@ bool replication_apply_state(struct replication *r, struct heap *h, const struct
 
     if (s->leader_epoch < r->leader_epoch || s->partition_epoch < r->partition_epoch)
         return false;
+    if (changed && r->role == ROLE_LEADER) {
+        r->led_epoch = r->leader_epoch;
+        r->led_hw = r->hw;
+    }
     if (new_epoch || s->partition_epoch > r->partition_epoch) {
         r->proposing = false;
         r->release_retry_ms = 0;

@@ -100,6 +100,9 @@ struct replication {
     int64_t epoch_start; /* the log end offset when this broker became leader */
     int64_t end;         /* the log end offset; with log.durable, the end of the synced part */
     int64_t hw;
+    /* The last leader epoch that has ended with this broker as the leader, and the high watermark then. */
+    int32_t led_epoch;
+    int64_t led_hw;
     int64_t tiered_end; /* the end of the records in tiered storage, which count as committed (rule 9) */
     int32_t min_isr;    /* min.insync.replicas, but at most the number of replicas */
     int32_t lag_max_ms;
@@ -209,6 +212,12 @@ int64_t replication_unacknowledged_offset(const struct replication *r, int64_t o
 /* Returns true if this broker leads, and a record that it appends now would be committed without any
  * follower. */
 bool replication_commits_alone(const struct replication *r, int64_t now_ms);
+/* Returns true if this broker has appended the record at `offset` as the leader of `leader_epoch`, and has seen
+ * that record commit. The broker needn't lead any more. */
+bool replication_has_committed(const struct replication *r, int32_t leader_epoch, int64_t offset);
+/* Returns true if this leader's followers have all records before `log_end`, and the high watermark has risen
+ * as far as it can. A successor from the ISR then has every record that this leader has acknowledged. */
+bool replication_is_drained(const struct replication *r, int64_t log_end);
 /* Returns true if the ISR has at least min.insync.replicas members, as acks=all requires. This is checked
  * before an append, and again when the high watermark has passed the appended records. */
 static inline bool replication_enough(const struct replication *r)

@@ -184,6 +184,21 @@ static bool must_wait_for_disk(const struct shard *shard)
            write_back_holds_log(p->open, shard->scatter->request->frame.len);
 }
 
+/* A refusal would make the producer back off for much longer than a handover takes. */
+static bool must_wait_for_handover(const struct shard *shard)
+{
+    struct partitions *ps = shard->owner->partitions;
+    const struct partition *p =
+        handovers_are_waiting(ps) ? partition_find_loaded(ps, &shard->current->id) : NULL;
+
+    return p && handover_holds_producers(p);
+}
+
+static bool must_hold_append(const struct shard *shard)
+{
+    return must_wait_for_disk(shard) || must_wait_for_handover(shard);
+}
+
 static void schedule_release(struct partitions *ps, int32_t ms)
 {
     struct loop_scatter *all = &ps->scatter;
@@ -194,7 +209,7 @@ static void schedule_release(struct partitions *ps, int32_t ms)
     write_back_pause(ps->store, ms, call_begin(ps->owner->loop, &all->next_release, release_held_shards));
 }
 
-static void hold_for_disk(struct shard *shard)
+static void hold_append(struct shard *shard)
 {
     struct partitions *ps = shard->owner->partitions;
 
@@ -219,8 +234,8 @@ static void release_held_shards(struct msg *call)
         struct shard *shard = container_of(it, struct shard, turn.link);
 
         list_remove(it);
-        if (spent > STEP_NS || must_wait_for_disk(shard)) {
-            hold_for_disk(shard);
+        if (spent > STEP_NS || must_hold_append(shard)) {
+            hold_append(shard);
             continue;
         }
         const int64_t before = loop_spent(ps->owner->loop);
@@ -275,8 +290,8 @@ static void process_shard_items(struct msg *call)
     while (s->each && (item = shard->current)) {
         if (!list_empty(&shard->link) && await_again(shard, item))
             return;
-        if (s->yields_to_disk && must_wait_for_disk(shard)) {
-            hold_for_disk(shard);
+        if (s->may_hold_appends && must_hold_append(shard)) {
+            hold_append(shard);
             return;
         }
         if (s->use == FOR_APPENDING && await_files(shard, item))

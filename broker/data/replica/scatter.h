@@ -80,8 +80,8 @@ struct scatter {
      * loaded. */
     bool uses_no_logs;
     /* If true, the work on a partition waits while its log has too many bytes that aren't on disk
-     * (storage/back_pressure.h). */
-    bool yields_to_disk;
+     * (storage/back_pressure.h), and while this broker is about to lead the partition (handover.c). */
+    bool may_hold_appends;
     /* If true, the request deletes records, so it waits while partitions_hold_removals() has paused
      * deletions. */
     bool removes_records;

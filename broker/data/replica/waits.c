@@ -1,6 +1,10 @@
 /* The requests that wait for a partition's followers: until the high watermark has passed their records (acks=all, coordinators),
- * or until all replicas have deleted records (DeleteRecords). One timer serves all partitions of the loop. */
+ * or until all replicas have deleted records (DeleteRecords). With acks=1, a request waits only while the broker may have been
+ * replaced as the leader. One timer serves all partitions of the loop. */
+#include "base/cover.h"
 #include "broker/data/replica/partitions_internal.h"
+
+enum { LEASE_CHECK_MS = 10 }; /* how often a request that waits for the broker's lease checks that lease */
 
 static void wait_end(struct hw_wait *w, enum err err)
 {
@@ -13,7 +17,8 @@ static void wait_end(struct hw_wait *w, enum err err)
 
 /* ---- timeouts ---- */
 
-/* Ends the waits that have timed out, and sets the timer to the earliest deadline of the others. */
+/* Ends the waits that have timed out, and sets the timer to the earliest deadline of the others. For a wait
+ * that ends with the lease, the deadline is only the time of the next check. */
 static void waits_expire(struct timer *t)
 {
     struct partitions *ps = container_of(t, struct partitions, waits.timer);
@@ -24,6 +29,8 @@ static void waits_expire(struct timer *t)
     list_each_safe (it, &ps->waits.all) {
         struct hw_wait *w = container_of(it, struct hw_wait, all);
 
+        if (w->lease_for && !partition_may_acknowledge_alone(w->lease_for))
+            w->deadline = now + LEASE_CHECK_MS * NS_PER_MS;
         if (w->deadline > now) {
             next = w->deadline < next ? w->deadline : next;
             continue;
@@ -34,8 +41,11 @@ static void waits_expire(struct timer *t)
     ps->waits.timer_due = next;
     if (next != INT64_MAX)
         timer_set(ps->owner->loop, t, next);
-    while (!list_empty(&expired))
-        wait_end(list_first(&expired, struct hw_wait, all), E_REQUEST_TIMED_OUT);
+    while (!list_empty(&expired)) {
+        struct hw_wait *w = list_first(&expired, struct hw_wait, all);
+
+        wait_end(w, w->lease_for ? E_OK : E_REQUEST_TIMED_OUT);
+    }
 }
 
 static void timeout_start(struct partitions *ps, struct hw_wait *w)
@@ -63,8 +73,11 @@ void waits_hw_rose(struct partition *p)
 {
     struct hw_wait *w;
 
-    while ((w = list_first(&p->waits.for_hw, struct hw_wait, link)) && w->last_offset < p->rep.hw)
-        wait_end(w, replication_enough(&p->rep) ? E_OK : E_NOT_ENOUGH_REPLICAS_AFTER_APPEND);
+    while ((w = list_first(&p->waits.for_hw, struct hw_wait, link)) && w->last_offset < p->rep.hw) {
+        const bool has_enough_copies = w->lease_for || replication_enough(&p->rep);
+
+        wait_end(w, has_enough_copies ? E_OK : E_NOT_ENOUGH_REPLICAS_AFTER_APPEND);
+    }
 }
 
 void waits_isr_changed(struct partition *p)
@@ -77,6 +90,27 @@ void waits_isr_changed(struct partition *p)
         if (w->ends_below_min_isr)
             wait_end(w, E_NOT_ENOUGH_REPLICAS_AFTER_APPEND);
     }
+}
+
+/* ---- for the lease ---- */
+
+/* The loop's own clock stands still during a callback, and the process may have been paused in this one. */
+bool partition_may_acknowledge_alone(const struct partition *p)
+{
+    const struct serving_loop *owner = p->all->owner;
+
+    if (p->rep.n == 0) /* no other replica can lead */
+        return true;
+    return !handover_refuses_appends(p) &&
+           lease_holds(&owner->node->lease, owner->image->offset, io_clock(owner->node->io) / NS_PER_MS);
+}
+
+void partition_wait_for_lease(struct partitions *ps, struct partition *p, struct hw_wait *w)
+{
+    COVER(leader_waits_for_its_lease);
+    w->lease_for = ps->stopping ? NULL : p; /* on a broker that stops, every wait times out at once */
+    w->deadline = loop_now(ps->owner->loop) + LEASE_CHECK_MS * NS_PER_MS;
+    partition_wait_for_hw(ps, p, w);
 }
 
 /* ---- for a deletion of records ---- */

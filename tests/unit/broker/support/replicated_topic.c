@@ -88,6 +88,14 @@ void three_nodes_produce(struct three_nodes *w, int i, struct uuid topic, int32_
     CHECK_EQ(out->responses.v[0].partition_responses.v[0].error_code, 0);
 }
 
+enum err three_nodes_produce_error(const struct three_nodes *w, int i)
+{
+    const struct ProduceResponse *out = w->requests[i].out;
+
+    CHECK_OK(w->requests[i].err);
+    return err_of_wire(out->responses.v[0].partition_responses.v[0].error_code);
+}
+
 int16_t three_nodes_delete_records(struct three_nodes *w, int i, int64_t before)
 {
     struct DeleteRecordsRequest *in = wire_in(&w->requests[i], API_DeleteRecords);

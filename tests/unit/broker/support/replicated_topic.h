@@ -13,6 +13,8 @@ void three_nodes_set(struct three_nodes *w, const char *name, const char *value)
 struct ProduceRequest *three_nodes_produce_in(struct three_nodes *w, int i, struct uuid topic,
                                               int32_t partition, int16_t acks, int n);
 void three_nodes_produce(struct three_nodes *w, int i, struct uuid topic, int32_t partition, int n);
+/* The error in the response that connection i has received for a request of three_nodes_produce_in(). */
+enum err three_nodes_produce_error(const struct three_nodes *w, int i);
 /* Has node i delete the records of t's partition 0 before the offset. Returns the error code. */
 int16_t three_nodes_delete_records(struct three_nodes *w, int i, int64_t before);
 /* Requests the reassignment of t's partition to these brokers (1 to 3). Without brokers, cancels it. Returns the error code. */

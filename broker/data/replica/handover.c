@@ -1,0 +1,226 @@
+/* A planned change of leader loses no record and stores none twice, whatever the producer's acks are.
+ *
+ * When the metadata names a new leader although the old leader still works, the replicas don't apply that
+ * change at once. They first finish the old leader's epoch:
+ *
+ * 1. The old leader refuses further records. Its followers, the new leader among them, go on fetching from it.
+ * 2. When the followers have all records, the old leader responds to the producers that wait. It then applies
+ *    the metadata, and so refuses the followers' next fetches.
+ * 3. A follower whose fetch is refused applies the metadata too. Until then, the new leader holds the requests
+ *    of producers that have already come to it.
+ *
+ * A replica may learn of any change late, so this delay needs no rule in replication.h and no help from the
+ * controller. It is the same for a controlled shutdown, a preferred election and a reassignment. And the old
+ * leader takes records until the change has committed, however slow the controllers' disks are. */
+#include "base/cover.h"
+#include "broker/data/replica/partitions_internal.h"
+#include "metadata/program.h"
+#include "metadata/topic_name.h"
+
+enum {
+    /* How long the old leader waits for its followers. The partition takes no records meanwhile. */
+    LEADER_WAIT_MS = 1000,
+    /* How long a follower waits for the old leader. That leader may get the metadata a second later than the
+     * follower, if its disk is slow. */
+    FOLLOWER_WAIT_MS = 2 * LEADER_WAIT_MS,
+    /* A handover takes a few round trips, so a short timer can serve all events that end one. */
+    CHECK_MS = 2
+};
+
+static void check_handovers(struct timer *timer);
+
+/* ---- whether a replica waits ---- */
+
+/* A controller that deposes a dead or unhealthy leader takes that leader out of the ISR. Nobody waits then. */
+static bool leaves_by_plan(const struct image *image, const struct image_partition *ip, int32_t old_leader)
+{
+    const struct image_broker *broker = image_broker(image, old_leader);
+    const bool stays_in_sync = ids_has(partition_isr(ip), old_leader);
+    const bool was_reassigned = !ids_has(partition_replicas(ip), old_leader);
+
+    if (!broker)
+        return false;
+    if (broker->reg.in_controlled_shutdown)
+        return true;
+    return !broker->reg.fenced && (stays_in_sync || was_reassigned);
+}
+
+/* A replica on Kafka turns to the new leader at once, so the others would wait for that replica in vain. */
+static bool has_replica_on_kafka(const struct image *image, const struct partition *p)
+{
+    for (int i = 0; i < p->rep.n; i++)
+        if (program_of_node(image, p->rep.followers[i].id) == PROGRAM_KAFKA)
+            return true;
+    return false;
+}
+
+/* Returns true if the metadata `ip` replaces the partition's leader, and that leader can finish its epoch. */
+static bool is_planned_change(const struct partitions *ps, const struct partition *p,
+                              const struct image_partition *ip)
+{
+    const struct image *image = ps->owner->image;
+    const bool has_new_leader = p->rep.role != ROLE_NONE && ip->leader >= 0 && ip->leader != p->rep.leader;
+
+    return has_new_leader && leaves_by_plan(image, ip, p->rep.leader) && !has_replica_on_kafka(image, p);
+}
+
+/* A coordinator starts and stops with the metadata, and its clients can repeat their requests without harm. */
+static bool has_coordinator(const struct image_topic *topic)
+{
+    return topic_is_internal(topic->name) || slice_eq(topic->name, SLICE(REGISTRY_TOPIC));
+}
+
+/* Returns true if waiting would bring no further record from the old leader to its followers. */
+static bool is_epoch_finished(const struct partitions *ps, const struct partition *p)
+{
+    if (p->rep.role == ROLE_LEADER)
+        return log_is_offline(p->log) || replication_is_drained(&p->rep, log_end(p->log));
+    return ps->handovers.is_stopping || fetchers_is_failing(p);
+}
+
+static void begin_handover(struct partitions *ps, struct partition *p)
+{
+    struct loop *loop = ps->owner->loop;
+    const int64_t wait_ms = p->rep.role == ROLE_LEADER ? LEADER_WAIT_MS : FOLLOWER_WAIT_MS;
+
+    ASSERT(p->handover.state == HANDOVER_NONE);
+    p->handover.state = HANDOVER_WAITING;
+    p->handover.deadline = loop_now(loop) + wait_ms * NS_PER_MS;
+    if (list_empty(&ps->handovers.waiting))
+        timer_set(loop, &ps->handovers.check, loop_now(loop) + CHECK_MS * NS_PER_MS);
+    list_add(&ps->handovers.waiting, &p->handover.link);
+}
+
+bool handover_delays_metadata(struct partitions *ps, struct partition *p, const struct image_topic *topic,
+                              const struct image_partition *ip)
+{
+    const bool is_due = p->handover.state == HANDOVER_NONE && is_planned_change(ps, p, ip);
+
+    if (is_due && !has_coordinator(topic) && !is_epoch_finished(ps, p))
+        begin_handover(ps, p);
+    return p->handover.state == HANDOVER_WAITING;
+}
+
+/* ---- while a replica waits ---- */
+
+bool handover_refuses_appends(const struct partition *p)
+{
+    return p->handover.state == HANDOVER_WAITING || (p->all->handovers.is_stopping && p->rep.n > 0);
+}
+
+bool handovers_are_waiting(const struct partitions *ps)
+{
+    return !list_empty(&ps->handovers.waiting);
+}
+
+bool handover_holds_producers(const struct partition *p)
+{
+    const struct image_partition *ip;
+
+    if (p->handover.state != HANDOVER_WAITING || p->rep.role != ROLE_FOLLOWER)
+        return false;
+    ip = partition_in_image(p->all, p);
+    return ip && ip->leader == p->rep.self;
+}
+
+/* ---- the end of the wait ---- */
+
+/* A broker that stops waits for its followers even if the metadata names no successor yet. */
+static bool has_reason_to_wait(const struct partitions *ps, const struct partition *p)
+{
+    const struct image_partition *ip = partition_in_image(ps, p);
+    const bool stops_as_leader = ps->handovers.is_stopping && ip->leader == p->rep.self;
+
+    return (stops_as_leader || is_planned_change(ps, p, ip)) && !is_epoch_finished(ps, p);
+}
+
+/* Applies the metadata that the replica has delayed. That may free `p`. */
+static void end_handover(struct partitions *ps, struct partition *p)
+{
+    const struct partition_id id = p->id;
+
+    list_remove(&p->handover.link);
+    p->handover.state = HANDOVER_ENDING;
+    partition_apply_or_remove(ps, p);
+    p = partition_find_loaded(ps, &id);
+    if (p)
+        p->handover.state = HANDOVER_NONE;
+}
+
+void handovers_check(struct partitions *ps)
+{
+    struct loop_handovers *all = &ps->handovers;
+    const int64_t now = loop_now(ps->owner->loop);
+    struct partition *p;
+    struct list unchecked;
+    int n_late = 0;
+
+    list_init(&unchecked);
+    list_take(&unchecked, &all->waiting);
+    while ((p = list_first(&unchecked, struct partition, handover.link))) {
+        const bool would_wait = has_reason_to_wait(ps, p);
+
+        if (would_wait && now < p->handover.deadline) {
+            list_remove(&p->handover.link);
+            list_add(&all->waiting, &p->handover.link);
+            continue;
+        }
+        if (would_wait && p->rep.role == ROLE_LEADER && n_late++ == 0)
+            TRACE(ps->io, handover_timed_out, log_name(p->log), LEADER_WAIT_MS);
+        end_handover(ps, p);
+    }
+    if (!list_empty(&all->waiting)) {
+        timer_set(ps->owner->loop, &all->check, now + CHECK_MS * NS_PER_MS);
+        return;
+    }
+    timer_stop(&all->check);
+    if (all->stopped)
+        loop_return(all->stopped);
+    all->stopped = NULL;
+}
+
+static void check_handovers(struct timer *timer)
+{
+    handovers_check(container_of(timer, struct partitions, handovers.check));
+}
+
+/* ---- start and stop ---- */
+
+void handovers_init(struct partitions *ps)
+{
+    list_init(&ps->handovers.waiting);
+    list_init(&ps->handovers.check.link);
+    ps->handovers.check.fire = check_handovers;
+}
+
+void handover_forget(struct partition *p)
+{
+    if (p->handover.state == HANDOVER_WAITING)
+        list_remove(&p->handover.link);
+}
+
+/* The controller lets a broker stop when the other brokers know the new leaders. This broker may not know
+ * them yet, so each partition that it still leads begins its handover here. */
+void partitions_hand_over(struct partitions *ps, struct msg *call)
+{
+    ps->handovers.is_stopping = true;
+    ps->handovers.stopped = call;
+    list_each (it, &ps->loaded) {
+        struct partition *p = container_of(it, struct partition, link);
+        const bool leads_followers = p->rep.role == ROLE_LEADER && p->rep.n > 0;
+
+        if (leads_followers && p->handover.state == HANDOVER_NONE && !is_epoch_finished(ps, p)) {
+            COVER(stopping_leader_waits_for_followers);
+            begin_handover(ps, p);
+        }
+    }
+    handovers_check(ps);
+}
+
+void handovers_stop(struct partitions *ps)
+{
+    ps->handovers.is_stopping = true;
+    list_each (it, &ps->handovers.waiting)
+        container_of(it, struct partition, handover.link)->handover.deadline = 0;
+    handovers_check(ps);
+}

@@ -1,0 +1,243 @@
+/* Tests on whole nodes that a planned change of leader loses no record, and fails no record that is stored. */
+#include "proto/schema/DeleteTopics.h"
+#include "proto/schema/ElectLeaders.h"
+#include "tests/unit/broker/support/replicated_topic.h"
+
+/* The nodes' indexes. The client's connection PRODUCER leads to the old leader, because the one with that node's index is
+ * busy with the operator's requests. The third node has no replica. */
+enum { OLD = 0, NEW = 1, PRODUCER = 2, OLD_ID = OLD + 1, NEW_ID = NEW + 1 };
+enum { ACKS_ALL = -1, LAG_MS = 300 };
+
+struct world {
+    struct three_nodes nodes;
+    struct uuid topic;
+};
+
+static void dial_old_leader(struct loop *loop, void *arg)
+{
+    const struct addr to = sim_addr(OLD_ID, WEIR_NODE_PORT);
+
+    wire_dial(arg, &to);
+}
+
+/* The old leader leads, and the new one is the preferred leader. */
+static void begin(struct world *w)
+{
+    static const int32_t preferred_first[] = {NEW_ID, OLD_ID};
+
+    three_nodes_init(&w->nodes, 1);
+    w->topic = three_nodes_topic(&w->nodes, 1, 2, "min.insync.replicas", "1");
+    CHECK_EQ(three_nodes_reassign(&w->nodes, 0, (struct ids){preferred_first, 2}), 0);
+    sim_reset(w->nodes.sim, CLIENT, PRODUCER + 1);
+    three_nodes_run(&w->nodes, 100);
+    CHECK(sim_call(w->nodes.sim, w->nodes.client, LOOP_NET, dial_old_leader, &w->nodes.wires[PRODUCER]));
+    three_nodes_run(&w->nodes, 1000);
+    three_nodes_produce(&w->nodes, OLD, w->topic, 0, 1);
+    three_nodes_run(&w->nodes, 1000);
+}
+
+static void end(struct world *w)
+{
+    sim_heal(w->nodes.sim);
+    if (weir_node_over(w->nodes.v[OLD]))
+        weir_node_start(w->nodes.v[OLD]);
+    three_nodes_run(&w->nodes, 3000);
+    three_nodes_drop(&w->nodes);
+}
+
+static void hold_replication(struct world *w, bool is_held)
+{
+    sim_partition_port(w->nodes.sim, OLD_ID, NEW_ID, is_held ? WEIR_NODE_PORT : 0);
+}
+
+static void send_record(struct world *w, int connection, int16_t acks)
+{
+    struct ProduceRequest *in = three_nodes_produce_in(&w->nodes, connection, w->topic, 0, acks, 1);
+
+    in->timeout_ms = 30000;
+    three_nodes_send(&w->nodes, connection, in);
+}
+
+static void check_response(struct world *w, int connection, int64_t ms, enum err expected)
+{
+    CHECK(sim_run(w->nodes.sim, three_nodes_has_response, &w->nodes.responded[connection], ms * NS_PER_MS));
+    CHECK_EQ(three_nodes_produce_error(&w->nodes, connection), expected);
+}
+
+/* Checks that the new leader acknowledges the last record in time, at that offset. */
+static void check_next_offset(struct world *w, int64_t ms, int64_t offset)
+{
+    const struct ProduceResponse *out;
+
+    check_response(w, NEW, ms, E_OK);
+    out = w->nodes.requests[NEW].out;
+    CHECK_EQ(out->responses.v->partition_responses.v->base_offset, offset);
+}
+
+/* Leaves two records on the old leader alone. The first may be on its way to the follower, in the response to a fetch. */
+static void write_ahead_of_follower(struct world *w, int16_t acks)
+{
+    hold_replication(w, true);
+    three_nodes_produce(&w->nodes, OLD, w->topic, 0, 1);
+    three_nodes_run(&w->nodes, 10);
+    send_record(w, PRODUCER, acks);
+    three_nodes_run(&w->nodes, 10);
+}
+
+static void elect_preferred_leader(struct world *w)
+{
+    struct ElectLeadersRequest *in = wire_in(&w->nodes.requests[NEW], API_ElectLeaders);
+    const struct ElectLeadersResponse *out;
+
+    in->topic_partitions.n = -1;
+    out = three_nodes_request(&w->nodes, NEW, in);
+    CHECK_EQ(out->replica_election_results.v->partition_result.v->error_code, 0);
+}
+
+static void reassign_old_leader_away(struct world *w)
+{
+    CHECK_EQ(three_nodes_reassign(&w->nodes, 0, (struct ids){&(int32_t){NEW_ID}, 1}), 0);
+}
+
+static void stop_old_leader(struct world *w)
+{
+    weir_node_stop(w->nodes.v[OLD]);
+}
+
+static const struct planned_change {
+    void (*begin)(struct world *w);
+    int16_t acks;
+} CHANGES[] = {{elect_preferred_leader, 1},   {elect_preferred_leader, ACKS_ALL},
+               {reassign_old_leader_away, 1}, {reassign_old_leader_away, ACKS_ALL},
+               {stop_old_leader, 1},          {stop_old_leader, ACKS_ALL}};
+
+/* A follower that is a moment behind gets all records before it leads, and their producer gets a success. */
+TEST_EACH(handover, the_new_leader_has_every_record, CHANGES)
+{
+    struct world w;
+
+    begin(&w);
+    write_ahead_of_follower(&w, row->acks);
+    row->begin(&w);
+    three_nodes_run(&w.nodes, LAG_MS);
+    hold_replication(&w, false);
+    check_response(&w, PRODUCER, 500, E_OK);
+    three_nodes_run(&w.nodes, 100);
+    send_record(&w, NEW, 1);
+    check_next_offset(&w, 50, 3);
+    end(&w);
+}
+
+/* A follower that doesn't catch up delays the change of leader by two seconds at most. */
+TEST_EACH(handover, the_wait_is_bounded, CHANGES)
+{
+    struct world w;
+
+    begin(&w);
+    write_ahead_of_follower(&w, row->acks);
+    row->begin(&w);
+    three_nodes_run(&w.nodes, LAG_MS);
+    send_record(&w, NEW, 1);
+    check_next_offset(&w, 2000, 1);
+    check_response(&w, PRODUCER, 0, row->acks == 1 ? E_OK : E_NOT_LEADER_OR_FOLLOWER);
+    end(&w);
+}
+
+/* During the handover, the old leader refuses records, and the new leader holds them until it can append them. */
+TEST(handover, records_wait_at_the_new_leader)
+{
+    struct world w;
+
+    begin(&w);
+    write_ahead_of_follower(&w, 1);
+    elect_preferred_leader(&w);
+    three_nodes_run(&w.nodes, 50);
+    send_record(&w, OLD, 1);
+    check_response(&w, OLD, 50, E_NOT_LEADER_OR_FOLLOWER);
+    send_record(&w, NEW, 1);
+    three_nodes_run(&w.nodes, LAG_MS);
+    hold_replication(&w, false);
+    check_next_offset(&w, 100, 3);
+    end(&w);
+}
+
+/* If the old leader learns of the change late, it goes on taking records, and the new leader gets those records too. */
+TEST(handover, the_old_leader_may_learn_of_it_late)
+{
+    struct world w;
+
+    begin(&w);
+    CHECK(three_nodes_leader(&w.nodes) != OLD);
+    sim_partition_port(w.nodes.sim, OLD_ID, N, WEIR_NODE_CONTROL_PORT);
+    elect_preferred_leader(&w);
+    three_nodes_run(&w.nodes, LAG_MS);
+    send_record(&w, PRODUCER, 1);
+    check_response(&w, PRODUCER, 50, E_OK);
+    sim_partition_port(w.nodes.sim, OLD_ID, N, 0);
+    send_record(&w, NEW, 1);
+    check_next_offset(&w, 300, 2);
+    end(&w);
+}
+
+/* With followers that keep up, the partition takes records again within milliseconds. */
+TEST(handover, an_idle_partition_changes_at_once)
+{
+    struct world w;
+
+    begin(&w);
+    elect_preferred_leader(&w);
+    send_record(&w, NEW, 1);
+    check_next_offset(&w, 50, 1);
+    end(&w);
+}
+
+/* Nobody waits for a leader that dies during its handover. */
+TEST(handover, a_dead_leader_is_not_awaited)
+{
+    struct world w;
+
+    begin(&w);
+    write_ahead_of_follower(&w, 1);
+    elect_preferred_leader(&w);
+    send_record(&w, NEW, 1);
+    weir_node_crash(w.nodes.v[OLD], SIM_PROCESS);
+    hold_replication(&w, false);
+    check_response(&w, NEW, LAG_MS, E_OK);
+    end(&w);
+}
+
+/* A replica that was reassigned away is deleted when its handover has ended. */
+TEST(handover, the_reassigned_leader_is_deleted_afterwards)
+{
+    struct world w;
+
+    begin(&w);
+    write_ahead_of_follower(&w, 1);
+    reassign_old_leader_away(&w);
+    three_nodes_run(&w.nodes, LAG_MS);
+    CHECK(three_nodes_replica_size(&w.nodes, OLD, 0) > 0);
+    hold_replication(&w, false);
+    three_nodes_run(&w.nodes, LAG_MS);
+    CHECK_EQ(three_nodes_replica_size(&w.nodes, OLD, 0), -1);
+    end(&w);
+}
+
+/* A topic can be deleted in the middle of a handover. */
+TEST(handover, the_topic_may_be_deleted_meanwhile)
+{
+    struct DeleteTopicsRequest *in;
+    const struct DeleteTopicsResponse *out;
+    struct world w;
+
+    begin(&w);
+    write_ahead_of_follower(&w, ACKS_ALL);
+    elect_preferred_leader(&w);
+    in = wire_in(&w.nodes.requests[NEW], API_DeleteTopics);
+    PROTO_ARRAY_NEW(&w.nodes.requests[NEW].arena, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
+    in->topics.v->name = SLICE("t");
+    in->timeout_ms = 1000;
+    out = three_nodes_request(&w.nodes, NEW, in);
+    CHECK_EQ(out->responses.v->error_code, 0);
+    check_response(&w, PRODUCER, 100, E_UNKNOWN_TOPIC_OR_PARTITION);
+    end(&w);
+}

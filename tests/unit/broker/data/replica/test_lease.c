@@ -1,0 +1,203 @@
+/* Tests on whole nodes that a leader which may have been replaced acknowledges no record with acks=1 alone. */
+#include "base/trace.h"
+#include "tests/unit/broker/support/replicated_topic.h"
+
+enum { LEADER = 0, LEADER_ID = LEADER + 1, PAUSE_MS = 3000, PROMPT_MS = 50 };
+
+struct world {
+    struct three_nodes nodes;
+    struct uuid topic;
+};
+
+/* The leader's node is the active controller or not, as `controls` says. The two get their lease in different ways. */
+static void begin(struct world *w, bool controls)
+{
+    const char *const as_by_default[] = {"broker.session.timeout.ms=1200"};
+
+    for (uint64_t seed = 1;; seed++) {
+        three_nodes_init_with(&w->nodes, seed, as_by_default, 1);
+        if ((three_nodes_leader(&w->nodes) == LEADER) == controls)
+            break;
+        three_nodes_drop(&w->nodes);
+    }
+    w->topic = three_nodes_topic(&w->nodes, 1, N, "min.insync.replicas", "2");
+    three_nodes_run(&w->nodes, 1000);
+    three_nodes_produce(&w->nodes, LEADER, w->topic, 0, 1);
+}
+
+static void send_record(struct world *w)
+{
+    three_nodes_send(&w->nodes, LEADER, three_nodes_produce_in(&w->nodes, LEADER, w->topic, 0, 1, 1));
+}
+
+static bool responds_within(struct world *w, int64_t ms)
+{
+    return sim_run(w->nodes.sim, three_nodes_has_response, &w->nodes.responded[LEADER], ms * NS_PER_MS);
+}
+
+static void check_response(struct world *w, int64_t ms, enum err expected)
+{
+    CHECK(responds_within(w, ms));
+    CHECK_EQ(three_nodes_produce_error(&w->nodes, LEADER), expected);
+}
+
+static void pause_with_a_waiting_record(struct world *w)
+{
+    sim_pause(w->nodes.sim, LEADER_ID, true);
+    send_record(w);
+    three_nodes_run(&w->nodes, PAUSE_MS);
+}
+
+static void cut_off_from_other_nodes(struct world *w, bool is_cut)
+{
+    for (int other = LEADER_ID + 1; other <= N; other++) {
+        sim_partition(w->nodes.sim, LEADER_ID, other, is_cut);
+        sim_partition(w->nodes.sim, other, LEADER_ID, is_cut);
+    }
+}
+
+static const bool CONTROLS[] = {false, true};
+
+/* A leader that was replaced during a pause refuses the record that has waited in its socket. */
+TEST_EACH(lease, a_paused_leader_refuses_what_has_waited, CONTROLS)
+{
+    struct world w;
+
+    begin(&w, *row);
+    pause_with_a_waiting_record(&w);
+    sim_pause(w.nodes.sim, LEADER_ID, false);
+    check_response(&w, 2000, E_NOT_LEADER_OR_FOLLOWER);
+    three_nodes_drop(&w.nodes);
+}
+
+/* The same holds after the leader's network was down, however long that has lasted. */
+TEST_EACH(lease, a_leader_without_a_network_refuses_what_has_waited, CONTROLS)
+{
+    struct world w;
+
+    begin(&w, *row);
+    cut_off_from_other_nodes(&w, true);
+    three_nodes_run(&w.nodes, 2 * LEASE_PATIENCE_MS);
+    send_record(&w); /* the client's connection is the first to work again */
+    three_nodes_run(&w.nodes, 100);
+    cut_off_from_other_nodes(&w, false);
+    check_response(&w, LEASE_PATIENCE_MS, E_NOT_LEADER_OR_FOLLOWER);
+    three_nodes_drop(&w.nodes);
+}
+
+/* While the controller answers, acks=1 doesn't wait for the followers. */
+TEST_EACH(lease, a_confirmed_leader_acknowledges_alone, CONTROLS)
+{
+    struct world w;
+
+    begin(&w, *row);
+    three_nodes_run(&w.nodes, 10000);
+    sim_partition_port(w.nodes.sim, LEADER_ID, N, WEIR_NODE_PORT);
+    for (int i = 0; i < 20; i++) {
+        send_record(&w);
+        check_response(&w, PROMPT_MS, E_OK);
+        three_nodes_run(&w.nodes, 100);
+    }
+    three_nodes_drop(&w.nodes);
+}
+
+/* If nobody has replaced the leader, a heartbeat ends the wait, even though no follower fetches. */
+TEST_EACH(lease, a_heartbeat_confirms_the_leader, CONTROLS)
+{
+    struct world w;
+
+    begin(&w, *row);
+    sim_partition_port(w.nodes.sim, LEADER_ID, N, WEIR_NODE_PORT);
+    for (int id = LEADER_ID + 1; id <= N; id++)
+        sim_pause(w.nodes.sim, id, true);
+    three_nodes_run(&w.nodes, 1500);
+    send_record(&w);
+    CHECK(!responds_within(&w, 100));
+    for (int id = LEADER_ID + 1; id <= N; id++)
+        sim_pause(w.nodes.sim, id, false);
+    check_response(&w, 1500, E_OK);
+    three_nodes_drop(&w.nodes);
+}
+
+/* Without any controller, the followers confirm the leader, so acks=1 is no slower than acks=all. */
+TEST(lease, the_followers_confirm_the_leader)
+{
+    struct world w;
+
+    begin(&w, false);
+    sim_partition(w.nodes.sim, 2, 3, true);
+    sim_partition(w.nodes.sim, 3, 2, true);
+    sim_partition_port(w.nodes.sim, LEADER_ID, N, WEIR_NODE_CONTROL_PORT);
+    three_nodes_run(&w.nodes, PAUSE_MS);
+    send_record(&w);
+    check_response(&w, PROMPT_MS, E_OK);
+    three_nodes_drop(&w.nodes);
+}
+
+static void lose_the_other_nodes(struct world *w)
+{
+    for (int i = LEADER + 1; i < N; i++)
+        weir_node_crash(w->nodes.v[i], SIM_POWER);
+    three_nodes_run(&w->nodes, PAUSE_MS);
+}
+
+static void restart_the_other_nodes_and_end(struct world *w)
+{
+    for (int i = LEADER + 1; i < N; i++)
+        weir_node_start(w->nodes.v[i]);
+    three_nodes_run(&w->nodes, PAUSE_MS);
+    three_nodes_drop(&w->nodes);
+}
+
+/* A broker that has lost both the quorum and its followers goes on after five seconds, as in Kafka, and logs that once. */
+TEST_EACH(lease, a_lone_broker_goes_on_after_five_seconds, CONTROLS)
+{
+    struct world w;
+
+    begin(&w, *row);
+    lose_the_other_nodes(&w);
+    send_record(&w);
+    CHECK(!responds_within(&w, LEASE_PATIENCE_MS - 300));
+    check_response(&w, 600, E_OK);
+    three_nodes_run(&w.nodes, 60000);
+    send_record(&w);
+    check_response(&w, PROMPT_MS, E_OK);
+    CHECK_EQ(three_nodes_log_count(&w.nodes, LEADER, TR_lease_not_renewed), 1);
+    restart_the_other_nodes_and_end(&w);
+}
+
+/* The quorum may have returned during a pause, so a broker that went on alone waits again afterwards. */
+TEST(lease, a_lone_broker_waits_again_after_a_pause)
+{
+    struct world w;
+
+    begin(&w, false);
+    lose_the_other_nodes(&w);
+    send_record(&w);
+    check_response(&w, LEASE_PATIENCE_MS + 300, E_OK);
+    pause_with_a_waiting_record(&w);
+    sim_pause(w.nodes.sim, LEADER_ID, false);
+    CHECK(!responds_within(&w, LEASE_PATIENCE_MS - 300));
+    check_response(&w, 600, E_OK);
+    restart_the_other_nodes_and_end(&w);
+}
+
+/* A broker that was fenced and unfenced gets a lease again. That lease doesn't count before the broker knows its successors. */
+TEST(lease, a_new_lease_needs_the_controllers_metadata)
+{
+    struct lease lease;
+
+    lease_init(&lease);
+    lease_renew(&lease, &(struct lease_grant){.asked_ms = 0, .length_ms = 1200, .metadata_offset = 10}, 1);
+    lease_renew(&lease, &(struct lease_grant){.asked_ms = 200, .length_ms = 1200, .metadata_offset = 20},
+                201);
+    CHECK(lease_holds(&lease, 10, 1399));
+    CHECK(!lease_holds(&lease, 20, 1400));
+    lease_renew(&lease, &(struct lease_grant){.asked_ms = 400, .length_ms = 1200, .metadata_offset = 20},
+                4000);
+    CHECK(!lease_holds(&lease, 20, 4000));
+    lease_renew(&lease, &(struct lease_grant){.asked_ms = 4000, .length_ms = 1200, .metadata_offset = 30},
+                4001);
+    CHECK(!lease_holds(&lease, 29, 4002));
+    CHECK(lease_holds(&lease, 30, 4002));
+}

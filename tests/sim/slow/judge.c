@@ -26,9 +26,8 @@ struct absence {
 enum term_end {
     TERM_LASTS,
     TERM_FENCED,
-    TERM_GAVE_WAY,           /* the controller took the leader for unhealthy */
-    TERM_HANDED_OVER,        /* as planned */
-    TERM_HANDED_OVER_IN_NEED /* as planned, but a member of the ISR couldn't take part */
+    TERM_GAVE_WAY,   /* the controller took the leader for unhealthy */
+    TERM_HANDED_OVER /* as planned */
 };
 
 /* The time for which one broker led a partition. */
@@ -36,6 +35,7 @@ struct term {
     int leader;
     int64_t from_ns, until_ns;
     enum term_end end;
+    uint32_t isr; /* the last one */
 };
 
 /* What the judge knows of one node. */
@@ -44,7 +44,7 @@ struct watched_node {
     int32_t partition_epochs[PARTITIONS +
                              BALLAST_PARTITIONS_MAX]; /* in that image, plus 1; 0: it has no replica */
     int64_t works_until_ns;                           /* when it will have applied that image */
-    int64_t busy_until_ns;                            /* the same, but only set for BUSY_MS of work or more */
+    VECTOR(struct sim_range) busy; /* the times in which it had BUSY_MS of such work or more */
     bool is_unfenced;
 };
 
@@ -54,7 +54,6 @@ struct judge {
     VECTOR(struct write) requests;
     VECTOR(struct absence) absences;
     VECTOR(struct term) terms[PARTITIONS];
-    uint32_t isr[PARTITIONS];
     struct watched_node nodes[BROKERS_MAX + 1];
     int64_t offset; /* of the newest image */
     bool is_whole;
@@ -153,25 +152,7 @@ static const struct absence *find_absence(const struct judge *j, int node, int64
 
 /* ---- following the metadata ---- */
 
-/* A handover begins some steps before its record is committed. */
-static bool was_isr_hindered(const struct judge *j, uint32_t isr, int leader)
-{
-    const int64_t now = sim_now(j->w->s);
-    const int64_t since = now - 2 * HANDOVER_WAIT_MS * NS_PER_MS - 4 * slow_judge_step_ns(j->w);
-
-    for (int node = 1; node <= j->w->n; node++) {
-        const struct absence *a = find_absence(j, node, since, now);
-        const bool is_stopping_leader = a && a->kind == ABSENCE_STOP && node == leader;
-        const bool was_hindered = (a && !is_stopping_leader) || j->nodes[node].busy_until_ns > since;
-
-        if (isr & NODE_BIT(node) && was_hindered)
-            return true;
-    }
-    return false;
-}
-
-static enum term_end find_term_end(const struct judge *j, const struct image *image, int partition,
-                                   int leader)
+static enum term_end find_term_end(const struct judge *j, const struct image *image, int leader)
 {
     const int64_t now = sim_now(j->w->s);
     const struct absence *a = find_absence(j, leader, now, now);
@@ -181,7 +162,7 @@ static enum term_end find_term_end(const struct judge *j, const struct image *im
         return TERM_FENCED;
     if (!is_stopping && j->gave_way_ns > now - NS_PER_S - 4 * slow_judge_step_ns(j->w))
         return TERM_GAVE_WAY;
-    return was_isr_hindered(j, j->isr[partition], leader) ? TERM_HANDED_OVER_IN_NEED : TERM_HANDED_OVER;
+    return TERM_HANDED_OVER;
 }
 
 static void follow_leader(struct judge *j, const struct image *image, int partition,
@@ -192,14 +173,14 @@ static void follow_leader(struct judge *j, const struct image *image, int partit
 
     if (last && last->leader != p->leader && last->leader > 0) {
         last->until_ns = now;
-        last->end = find_term_end(j, image, partition, last->leader);
-        tally_add(TALLY_slow_judged_handovers, last->end == TERM_HANDED_OVER);
+        last->end = find_term_end(j, image, last->leader);
     }
     if (!last || last->leader != p->leader) {
         sim_note(j->w->s, "JUDGE: partition %d is led by %d", partition, p->leader);
-        *vector_add(j->w->heap, &j->terms[partition]) = (struct term){p->leader, now, NEVER, TERM_LASTS};
+        last = vector_add(j->w->heap, &j->terms[partition]);
+        *last = (struct term){.leader = p->leader, .from_ns = now, .until_ns = NEVER};
     }
-    j->isr[partition] = node_set_of(partition_isr(p));
+    last->isr = node_set_of(partition_isr(p));
 }
 
 /* The fencing of an absent broker may be committed only when the broker is back. */
@@ -263,8 +244,8 @@ static void charge_for_image(struct judge *j, int node, const struct image *imag
     n->works_until_ns =
         later(n->works_until_ns, now) + work_ns * (w->is_slow ? w->of_node[node].slowdown : 1);
     if (n->works_until_ns - now >= BUSY_MS * NS_PER_MS) {
-        n->busy_until_ns = n->works_until_ns;
-        sim_note(w->s, "JUDGE: node %d is busy for %lld ms", node, ms(n->busy_until_ns - now));
+        *vector_add(w->heap, &n->busy) = (struct sim_range){now, n->works_until_ns};
+        sim_note(w->s, "JUDGE: node %d is busy for %lld ms", node, ms(n->works_until_ns - now));
     }
 }
 
@@ -319,8 +300,6 @@ struct judge *slow_judge_new(struct world *w)
     *j = (struct judge){
         .watcher = {.after_event = after_event, .log_line = on_log_line}, .w = w, .gave_way_ns = -NEVER};
     *vector_add(w->heap, &j->vacancies) = (struct sim_range){0, NEVER};
-    for (int node = 1; node <= w->n; node++)
-        j->nodes[node].busy_until_ns = -NEVER;
     sim_watch(w->s, &j->watcher);
     return j;
 }
@@ -432,19 +411,57 @@ static const struct term *find_term(const struct judge *j, const struct write *r
     return NULL;
 }
 
-static bool was_handed_over_in_time(const struct write *r, const struct term *t)
+static bool overlaps_any(const struct sim_range *v, int n, int64_t from_ns, int64_t until_ns)
 {
-    return t->end == TERM_HANDED_OVER && r->sent_ns > t->until_ns - HANDOVER_WAIT_MS * NS_PER_MS;
+    for (int i = 0; i < n; i++)
+        if (v[i].min <= until_ns && v[i].max >= from_ns)
+            return true;
+    return false;
+}
+
+/* The leader may wait before or after the handover's record is committed. */
+static struct sim_range handover_time(const struct judge *j, const struct term *t)
+{
+    const int64_t margin_ns = HANDOVER_WAIT_MS * NS_PER_MS + 2 * slow_judge_step_ns(j->w);
+
+    return (struct sim_range){t->until_ns - margin_ns, t->until_ns + margin_ns};
+}
+
+/* Returns how long a record may need to be committed, because this replica is slow. A follower needs two round trips. With log.durable,
+ * the leader and then the follower may each wait for two syncs. And a follower needs as many to learn of a new leader and store its epoch. */
+static int64_t catch_up_ns(const struct judge *j, const struct term *t, int node)
+{
+    const struct slowness *slow = &j->w->of_node[node];
+    const int64_t queue_ns = j->w->ballast_bytes > 0 ? slow->link.queue_ns : slow->link.standing_ns;
+    const bool is_leader_new = t->until_ns - t->from_ns < 4 * slow_judge_step_ns(j->w);
+
+    return 4 * queue_ns + 4 * slow->sync_ns * (j->w->is_durable + is_leader_new);
+}
+
+static bool could_catch_up(const struct judge *j, const struct term *t, int node)
+{
+    const struct sim_range time = handover_time(j, t);
+    const struct watched_node *n = &j->nodes[node];
+    const struct absence *a = find_absence(j, node, time.min, time.max);
+    const bool is_stopping_leader = a && a->kind == ABSENCE_STOP && node == t->leader;
+
+    if ((a && !is_stopping_leader) || overlaps_any(n->busy.v, n->busy.n, time.min, time.max))
+        return false;
+    return catch_up_ns(j, t, node) < HANDOVER_WAIT_MS * NS_PER_MS;
+}
+
+static bool was_handed_over_in_time(const struct judge *j, const struct term *t)
+{
+    for (int node = 1; node <= j->w->n; node++)
+        if (t->isr & NODE_BIT(node) && !could_catch_up(j, t, node))
+            return false;
+    return t->end == TERM_HANDED_OVER;
 }
 
 static bool may_go_on_alone(const struct judge *j, const struct write *r, const struct absence *stall)
 {
-    if (r->ended_ns < stall->until_ns + ALONE_AFTER_MS * NS_PER_MS)
-        return false;
-    for (int i = 0; i < j->vacancies.n; i++)
-        if (j->vacancies.v[i].min <= r->ended_ns && j->vacancies.v[i].max >= stall->until_ns)
-            return true;
-    return false;
+    return r->ended_ns >= stall->until_ns + ALONE_AFTER_MS * NS_PER_MS &&
+           overlaps_any(j->vacancies.v, j->vacancies.n, stall->until_ns, r->ended_ns);
 }
 
 /* Returns why the record must not be lost, or NULL if it may be. */
@@ -455,7 +472,7 @@ static const char *find_broken_promise(const struct judge *j, const struct write
     if (t->end == TERM_LASTS)
         return "by a broker that still leads";
     if (t->end != TERM_FENCED)
-        return was_handed_over_in_time(r, t) ? "in a planned handover" : NULL;
+        return was_handed_over_in_time(j, t) ? "in a planned handover" : NULL;
     const struct absence *a =
         find_absence(j, r->node, 0, t->until_ns); /* follow_fencing() has demanded one */
     const bool was_sent_before = r->sent_ns < a->from_ns;
@@ -475,7 +492,7 @@ static void check_record(const struct judge *j, int32_t number, int partition)
     const struct term *t = find_term(j, r, partition);
 
     if (acknowledged_at < 0) {
-        SIM_CHECK(!was_handed_over_in_time(r, t),
+        SIM_CHECK(!was_handed_over_in_time(j, t) || r->ended_ns < handover_time(j, t).min,
                   "write %d to partition %d with acks=%d would be stored twice: broker %d stored it in a "
                   "planned handover, but didn't "
                   "acknowledge it. Sent at %lld ms, handed over at %lld ms",
@@ -522,6 +539,8 @@ void slow_judge_check_records(struct judge *j)
         read_partition(j, p, &a);
         for (int32_t number = 0; number < j->requests.n; number++)
             check_record(j, number, p);
+        for (int i = 0; i < j->terms[p].n; i++)
+            tally_add(TALLY_slow_judged_handovers, was_handed_over_in_time(j, &j->terms[p].v[i]));
     }
     arena_drop(&a);
 }

@@ -9,8 +9,8 @@
  *    a. A leader that has woken from a stall loses no record that was sent after the stall began. The exception is a leader that has been
  *       awake for 5 s, at some time without an active controller.
  *    b. A planned handover loses no record. It also stores no record without acknowledging it, because a producer would send that record
- *       again. The exception is a handover whose followers couldn't catch up in time: the record had been waiting for them for about a
- *       second, or a member of the ISR was down, stalled, or busy with a change of the metadata.
+ *       again. The exception is a handover whose followers can't catch up within about a second: their disks or links are too slow
+ *       for that, or a member of the ISR is down, stalled, or busy with a change of the metadata.
  *    c. Otherwise a record is lost only with a leader that was killed, or that the controller has replaced as unhealthy. */
 #pragma once
 #include "world.h"

@@ -16,15 +16,20 @@ _Static_assert((int)LIVENESS_VOTERS_MAX <= (int)RAFT_PEERS_MAX,
 struct voter_connection {
     struct liveness_client *liveness;
     int32_t node;
+    struct backoff backoff;
+    int64_t sent_epoch; /* the broker epoch that was sent on this connection; -1: none, or it is due again */
+    int n_sending;      /* heartbeats without a response so far */
+    bool has_responded; /* the last heartbeat that has ended got a response */
+    bool wanted;        /* it is a voter */
+    bool dead;          /* reported dead */
+};
+
+struct heartbeat {
+    struct voter_connection *connection;
     struct node_call call;
     struct BrokerHeartbeatRequest in;
     struct arena arena;
-    struct backoff backoff;
-    int64_t sent_epoch; /* the broker epoch that was sent on this connection; -1: none, or it is due again */
-    int64_t sent_ms;    /* when the last heartbeat was sent */
-    bool sending;
-    bool wanted; /* it is a voter */
-    bool dead;   /* reported dead */
+    int64_t sent_ms;
 };
 
 struct liveness_client {
@@ -105,29 +110,34 @@ static void post_voter_status(struct voter_connection *at, bool dead)
 
 static void heartbeat_done(struct node_call *call);
 
-/* Sends a heartbeat if the voter hasn't got the current epoch. */
+/* Sends a heartbeat if the voter hasn't got the current epoch. A connection that works doesn't wait for earlier responses. TCP may need
+ * seconds to get a response through a full link, and the controller must hear of this broker meanwhile. CALL_MS limits how many wait. */
 static void send_heartbeat_if_needed(struct voter_connection *at)
 {
     const struct liveness_client *p = at->liveness;
+    const bool is_due = at->wanted && p->epoch_to_send >= 0 && at->sent_epoch != p->epoch_to_send;
+    const bool must_wait = backoff_is_waiting(&at->backoff) || (at->n_sending > 0 && !at->has_responded);
 
-    if (p->ending || at->sending || backoff_is_waiting(&at->backoff) || !at->wanted || p->epoch_to_send < 0 ||
-        at->sent_epoch == p->epoch_to_send)
+    if (p->ending || !is_due || must_wait)
         return;
-    arena_reset(&at->arena);
-    proto_defaults(&BrokerHeartbeatRequest_type, &at->in);
-    at->in.broker_id = p->node->id;
-    at->in.broker_epoch = p->epoch_to_send;
-    at->in.current_metadata_offset = -1;
-    at->in.heartbeat_interval_ms = p->interval_ms;
-    at->call = (struct node_call){.to = to_node(at->node),
-                                  .api_key = API_BrokerHeartbeat,
-                                  .only_to_weir = true,
-                                  .in = &at->in,
-                                  .arena = &at->arena,
-                                  .done = heartbeat_done};
-    at->sending = true;
-    at->sent_ms = loop_now(p->net->loop) / NS_PER_MS;
-    channel_send(p->channel, &at->call);
+    struct heartbeat *h = heap_alloc(p->node->heap, sizeof(*h));
+
+    *h = (struct heartbeat){.connection = at, .sent_ms = loop_now(p->net->loop) / NS_PER_MS};
+    arena_init(&h->arena, p->node->heap, SIZE_MAX);
+    proto_defaults(&BrokerHeartbeatRequest_type, &h->in);
+    h->in.broker_id = p->node->id;
+    h->in.broker_epoch = p->epoch_to_send;
+    h->in.current_metadata_offset = -1;
+    h->in.heartbeat_interval_ms = p->interval_ms;
+    h->call = (struct node_call){.to = to_node(at->node),
+                                 .api_key = API_BrokerHeartbeat,
+                                 .only_to_weir = true,
+                                 .in = &h->in,
+                                 .arena = &h->arena,
+                                 .done = heartbeat_done};
+    at->n_sending++;
+    at->sent_epoch = p->epoch_to_send;
+    channel_send(p->channel, &h->call);
 }
 
 static void on_retry(struct timer *timer)
@@ -135,36 +145,51 @@ static void on_retry(struct timer *timer)
     send_heartbeat_if_needed(container_of(timer, struct voter_connection, backoff.timer));
 }
 
-static void renew_lease(const struct voter_connection *at, const struct BrokerHeartbeatResponse *out)
+static void renew_lease(const struct heartbeat *h)
 {
-    struct node *node = at->liveness->node;
+    struct node *node = h->connection->liveness->node;
+    const struct BrokerHeartbeatResponse *out = h->call.out;
     const struct lease_grant grant = {
-        .asked_ms = at->sent_ms, .length_ms = out->lease_ms, .metadata_offset = out->metadata_offset};
+        .asked_ms = h->sent_ms, .length_ms = out->lease_ms, .metadata_offset = out->metadata_offset};
 
     if (grant.length_ms > 0)
         lease_renew(&node->lease, &grant, io_clock(node->io) / NS_PER_MS);
 }
 
-/* Any response, even an error, means that the voter now counts this connection for this broker. */
-static void heartbeat_done(struct node_call *call)
+static void handle_failure(struct voter_connection *at, enum err err)
 {
-    struct voter_connection *at = container_of(call, struct voter_connection, call);
-
-    at->sending = false;
-    if (at->liveness->ending)
-        return;
-    if (call->err) {
-        at->sent_epoch = -1;
-        if (at->wanted && (call->err == E_REFUSED || call->err == E_UNSUPPORTED_VERSION))
-            post_voter_status(at, call->err == E_REFUSED);
+    at->sent_epoch = -1;
+    if (at->wanted && (err == E_REFUSED || err == E_UNSUPPORTED_VERSION))
+        post_voter_status(at, err == E_REFUSED);
+    if (at->n_sending == 0) /* the heartbeats of one connection fail together, and count as one failure */
         backoff_wait(&at->backoff, at->liveness->net->loop);
-        return;
-    }
-    renew_lease(at, call->out);
+}
+
+/* Any response, even an error, means that the voter now counts this connection for this broker. */
+static void handle_response(const struct heartbeat *h)
+{
+    struct voter_connection *at = h->connection;
+
+    renew_lease(h);
     post_voter_status(at, false);
     backoff_reset(&at->backoff);
-    at->sent_epoch = at->in.broker_epoch;
     send_heartbeat_if_needed(at);
+}
+
+static void heartbeat_done(struct node_call *call)
+{
+    struct heartbeat *h = container_of(call, struct heartbeat, call);
+    struct voter_connection *at = h->connection;
+    const struct liveness_client *p = at->liveness;
+
+    at->n_sending--;
+    at->has_responded = !call->err;
+    if (!p->ending && call->err)
+        handle_failure(at, call->err);
+    else if (!p->ending)
+        handle_response(h);
+    arena_drop(&h->arena);
+    heap_free(p->node->heap, h);
 }
 
 /* ---- the voters ---- */
@@ -184,7 +209,6 @@ static struct voter_connection *find_or_add_connection(struct liveness_client *p
     at->sent_epoch = -1;
     backoff_init(&at->backoff, on_retry);
     at->backoff.max_ms = p->interval_ms > 0 ? p->interval_ms : BACKOFF_BACKGROUND_MAX_MS;
-    arena_init(&at->arena, p->node->heap, SIZE_MAX);
     p->connections[p->n++] = at;
     return at;
 }
@@ -195,7 +219,8 @@ static void on_connection_ended(void *arg, int32_t node)
     struct voter_connection *at = find_or_add_connection(p, node);
 
     at->sent_epoch = -1;
-    if (!p->ending && !at->sending && !backoff_is_waiting(&at->backoff))
+    at->has_responded = false;
+    if (!p->ending && at->n_sending == 0 && !backoff_is_waiting(&at->backoff))
         timer_set(p->net->loop, &at->backoff.timer,
                   loop_now(p->net->loop) + LIVENESS_RECONNECT_DELAY_MS * NS_PER_MS);
 }
@@ -342,9 +367,7 @@ void liveness_client_stop(struct liveness_client *p, struct msg *call)
 void liveness_client_drop(struct liveness_client *p)
 {
     ASSERT(p->stopped);
-    for (int i = 0; i < p->n; i++) {
-        arena_drop(&p->connections[i]->arena);
+    for (int i = 0; i < p->n; i++)
         heap_free(p->node->heap, p->connections[i]);
-    }
     heap_free(p->node->heap, p);
 }

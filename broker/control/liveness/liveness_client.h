@@ -24,8 +24,8 @@
  * Reports:   ops.voter_dead() reports a voter as dead when the voter's port refuses connections, and as alive
  *            when that node responds again or is no longer a voter.
  * Loop:      functions and callbacks run on the control loop. The connections live on the loop net[0].
- * Memory:    one connection and one request for each voter. There is space for LIVENESS_VOTERS_MAX voters,
- *            and former voters keep their place until the process ends. */
+ * Memory:    one connection for each voter, and the heartbeats that wait for a response. There is space for
+ *            LIVENESS_VOTERS_MAX voters, and former voters keep their place until the process ends. */
 #pragma once
 #include "broker/node/node.h"
 #include "quorum/quorum.h"

@@ -475,6 +475,21 @@ TEST(dead_brokers, slow_commits_fence_no_live_broker)
     cluster_drop(&t);
 }
 
+/* A broker whose incoming link is full gets its responses late. Its heartbeats don't wait for them, so the broker isn't fenced. */
+TEST(dead_brokers, late_responses_fence_no_live_broker)
+{
+    const struct sim_link full = {.net = {1500 * NS_PER_MS, 1500 * NS_PER_MS}};
+    struct cluster t;
+
+    cluster_init(&t, 1);
+    CHECK(wait_for_agreement(&t));
+    for (int i = 1; i <= VOTING; i++)
+        sim_link(t.sim, i, NODES, &full);
+    (void)sim_run(t.sim, NULL, NULL, 5000 * NS_PER_MS);
+    CHECK_EQ(fencings(&t), 0);
+    cluster_drop(&t);
+}
+
 /* An idle cluster writes nothing to the metadata log, and no broker is fenced when all nodes are paused together. */
 TEST(dead_brokers, heartbeats_and_a_common_pause_write_nothing)
 {

@@ -12,12 +12,9 @@ $(B)/bench_floor: tests/bench/floor.c
 $(B)/bench_saturate: tests/bench/saturate.c
 	@mkdir -p $(@D)
 	$(CC) $(ALL_CFLAGS) $< -o $@
-$(B)/bench_slow_syncs.so: tests/bench/slow_syncs.c
-	@mkdir -p $(@D)
-	$(CC) $(ALL_CFLAGS) -fPIC -shared $< -o $@
 SCALE ?= 1
 bench-build:
-	@$(BUILD) all $(B)/bench_delay $(B)/bench_load $(B)/bench_floor $(B)/bench_saturate $(B)/bench_slow_syncs.so
+	@$(BUILD) all $(B)/bench_delay $(B)/bench_load $(B)/bench_floor $(B)/bench_saturate $(B)/slow_syncs.so
 bench: bench-build ## weir beside Apache Kafka; writes the README's table (ONLY=rows|all SCALE=factor MEASURE=kafka,weir; needs Java and Maven)
 	/usr/bin/python3 tests/bench/bench.py --scale $(SCALE) $(if $(ONLY),--only $(ONLY)) $(if $(MEASURE),--system $(MEASURE))
 bench-faults: ## only the gaps that kills, full disks and vanished machines cause (TURNS=n of each, ONLY=faults; needs root)

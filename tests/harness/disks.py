@@ -1,4 +1,4 @@
-"""File systems of a fixed size. A test that makes one needs the marker `root`."""
+"""File systems of a fixed size, and the faults of disks. A test that makes a file system needs the marker `root`."""
 import contextlib
 import errno
 import fcntl
@@ -7,6 +7,7 @@ import struct
 import subprocess
 from pathlib import Path
 
+from harness import BIN
 from harness.process import run
 
 EXT4_IOC_SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, 2
@@ -76,6 +77,23 @@ def frozen(image):
     script = 'trap "" PIPE; fsfreeze --freeze "$0" && { echo frozen; cat; fsfreeze --unfreeze "$0"; }'
     with subprocess.Popen(["sh", "-c", script, image.path], stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True) as keeper:
         assert keeper.stdout.readline() == b"frozen\n"
+        yield
+
+
+def allow_delayed_syncs(node):
+    """Prepares a node for delayed_syncs(), from its next start on."""
+    assert (BIN / "slow_syncs.so").exists(), "`make integration-build` builds it"
+    node.env.update(LD_PRELOAD=str(BIN / "slow_syncs.so"), SLOW_SYNCS=str(node.dir / "slow-syncs"))
+
+
+@contextlib.contextmanager
+def delayed_syncs(nodes, ms, directory="/"):
+    """`with delayed_syncs(nodes, ms):` each sync of these nodes takes that much longer. A node that is slow already keeps its delay."""
+    with contextlib.ExitStack() as undo:
+        for link in (Path(node.env["SLOW_SYNCS"]) for node in nodes):
+            if not link.is_symlink():
+                link.symlink_to(f"{ms}:{directory}")
+                undo.callback(link.unlink)
         yield
 
 

@@ -2,6 +2,8 @@
 import contextlib
 import ctypes
 import os
+import socket
+import subprocess
 from pathlib import Path
 
 from harness.cleanup import at_end
@@ -11,6 +13,7 @@ SUBNET = "10.77.0"
 NOBODY = "02:00:00:00:00:ee"  # Ethernet frames to this address are dropped silently
 NOWHERE = 250  # the number of a router with that Ethernet address, and of the routing table that leads to it
 DETOUR = 251  # the routing table of route_through()
+ROUTERS, SINKS = 100, 150  # plus a member's id: the numbers of the hosts that full_link() adds for that member
 CLONE_FS = 0x200
 NAMESPACES = {"mnt": 0x20000, "uts": 0x4000000, "net": 0x40000000}
 
@@ -62,6 +65,33 @@ def add_host(number):
     return name
 
 
+def socket_in(namespace):
+    """Returns a TCP socket of that host."""
+    with open("/proc/thread-self/ns/net") as here, open(f"/run/netns/{namespace}") as there:
+        call_libc("setns", there.fileno(), NAMESPACES["net"])
+        try:
+            return socket.socket()
+        finally:
+            call_libc("setns", here.fileno(), NAMESPACES["net"])
+
+
+@contextlib.contextmanager
+def bulk_transfer(namespace, to):
+    """A TCP connection that sends to the address `to` of that host as fast as it can. CUBIC slows down only when a queue overflows."""
+    with socket_in(namespace) as listener, socket.socket() as sender:
+        listener.bind((to, 0))
+        listener.listen()
+        sender.setsockopt(socket.IPPROTO_TCP, socket.TCP_CONGESTION, b"cubic")
+        sender.connect(listener.getsockname())
+        with listener.accept()[0] as receiver, subprocess.Popen(["cat", "/dev/zero"], stdout=sender) as writer, \
+                subprocess.Popen(["cat"], stdin=receiver, stdout=subprocess.DEVNULL) as reader:
+            try:
+                yield
+            finally:
+                writer.kill()
+                reader.kill()
+
+
 class Network:
     """Moves each member of a cluster that hasn't started yet to a host of its own. Packets between two members can be dropped silently, in
     either direction. The test itself runs on the bridge, and reaches every member that isn't unplugged."""
@@ -103,6 +133,28 @@ class Network:
         while self._dropped:
             sender, receiver = self._dropped.pop()
             self._route(sender, receiver, mac(receiver.id))
+
+    def _route_unless_dropped(self, pairs, through=None):
+        for sender, receiver in pairs:
+            if (sender, receiver) not in self._dropped:
+                self._route(sender, receiver, mac(through or receiver.id))
+
+    @contextlib.contextmanager
+    def full_link(self, member, is_outgoing, mb_per_s, queue_ms):
+        """The member's packets to the other members, or theirs to the member, share a slow link with a bulk transfer. The link's queue drops
+        packets when it is full. That queue is on a router, because TCP holds its packets back if they queue on the sender's own machine."""
+        router, sink = ROUTERS + member.id, SINKS + member.id
+        pairs = [(member, other) if is_outgoing else (other, member) for other in self._namespaces if other is not member]
+        if not Path(f"/run/netns/host{router}").exists():
+            add_host(sink)
+            run("ip", "netns", "exec", add_host(router), "sh", "-ec",
+                "cd /proc/sys/net/ipv4; echo 1 > ip_forward; echo 0 | tee conf/*/send_redirects")
+            ip(f"neigh add {address(sink)} lladdr {mac(router)} dev br0 nud permanent")
+        run("tc", "-n", f"host{router}", *f"qdisc replace dev eth0 root tbf rate {mb_per_s}mbps burst 16k latency {queue_ms}ms".split())
+        with bulk_transfer(f"host{sink}", address(sink)):
+            self._route_unless_dropped(pairs, through=router)
+            yield
+            self._route_unless_dropped(pairs)
 
     @contextlib.contextmanager
     def broker_port_blocked(self, senders, receivers):

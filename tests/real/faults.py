@@ -6,25 +6,26 @@ import shutil
 import uuid
 from collections import namedtuple
 
-from harness.disks import frozen, full
+from harness.disks import delayed_syncs, frozen, full
 from harness.process import run
 from harness.replica_files import EPOCHS_FILE, NotWhole, batches_in, flip_bit
 from real import outages
 from real.controllers import METADATA_LOG, others
 from real.workload import COMPACTED
 
-# ends_process: the node whose memory is measured is spared. damages: it needs whole replicas, so it comes first in its round.
-# ends_all: no node is spared, and it is alone in its round.
-Fault = namedtuple("Fault", "name inject ends_process damages ends_all", defaults=[False])
+# ends_process: the node whose memory is measured is spared. damages: it needs a whole cluster, so it comes first in its round.
+# ends_all: no node is spared, and it is alone in its round. is_slowness: it lasts, and the partitions must take records all the while.
+Fault = namedtuple("Fault", "name inject ends_process damages ends_all is_slowness", defaults=[False, False])
 FAULTS = {}
 
 Partition = namedtuple("Partition", "topic index")
 Disk = namedtuple("Disk", "top below")  # the node's file system, and the one that holds its image
 
 
-def fault(ends_process=False, damages=False, ends_all=False):
+def fault(ends_process=False, damages=False, ends_all=False, is_slowness=False):
     def register(function):
-        FAULTS[function.__name__] = Fault(function.__name__, contextlib.contextmanager(function), ends_process, damages, ends_all)
+        name = function.__name__
+        FAULTS[name] = Fault(name, contextlib.contextmanager(function), ends_process, damages, ends_all, is_slowness)
         return function
     return register
 
@@ -135,6 +136,60 @@ def hanging_syncs(world, node, rng):
     """Writes into the page cache mostly go on."""
     with frozen(world.disks[node].below):
         yield ""
+
+
+# ---- slowness that lasts ----
+
+@contextlib.contextmanager
+def slow_disks(nodes, rng):
+    ms = rng.choice([100, 200, 500, 500])
+    with delayed_syncs(nodes, ms):
+        yield f"{ms} ms for each sync"
+
+
+@fault(is_slowness=True)
+def slow_syncs(world, node, rng):
+    with slow_disks([node], rng) as description:
+        yield description
+
+
+@fault(is_slowness=True)
+def slow_syncs_on_all(world, node, rng):
+    with slow_disks(world.cluster.nodes, rng) as description:
+        yield description
+
+
+@fault(ends_process=True, is_slowness=True)
+def slow_syncs_and_kill(world, node, rng):
+    with slow_disks(world.cluster.nodes, rng) as description, FAULTS["kill"].inject(world, node, rng):
+        yield description
+
+
+@fault(damages=True, is_slowness=True)
+def slow_syncs_and_election(world, node, rng):
+    """The active controller is unplugged, whichever node that is. One of the two other voters has slow syncs, or both have."""
+    active = world.cluster.active_controller()
+    slow = rng.sample(others(world.cluster.nodes, active), rng.randint(1, 2))
+    with slow_disks(slow, rng) as description, world.network.unplugged(active):
+        yield f"{description} of {[each.id for each in slow]}, and node {active.id} is unplugged"
+
+
+@fault(is_slowness=True)
+def full_link(world, node, rng):
+    is_outgoing, mb_per_s, queue_ms = rng.choice([True, False]), rng.choice([1, 5]), rng.choice([50, 250])
+    with world.network.full_link(node, is_outgoing, mb_per_s, queue_ms):
+        yield f"{mb_per_s} MB/s {'from' if is_outgoing else 'to'} it, with a queue of {queue_ms} ms"
+
+
+@fault(ends_process=True, damages=True, is_slowness=True)
+def copy_over_full_link(world, node, rng):
+    """The node has lost all its replicas, and copies them anew."""
+    node.kill()
+    for partition in world.whole:
+        shutil.rmtree(world.directory(node, partition))
+    with FAULTS["full_link"].inject(world, node, rng) as description:
+        node.start(wait=False)
+        yield description
 
 
 # ---- damage ----

@@ -1,6 +1,6 @@
 """The rows for slow syncs and cold reads: one node with two log directories, and clients that need nothing of what is slow.
 
-In the first, each sync in one directory takes 2 s (slow_syncs.c), while a durable producer and the checkpoints keep it busy. In the second,
+In the first, each sync in one directory takes 2 s (harness/slow_syncs.c), while a durable producer and the checkpoints keep it busy. In the second,
 four consumers read records that aren't in the page cache, and a cgroup limits the node's reads from the disk. That needs root."""
 import contextlib
 import os
@@ -14,8 +14,9 @@ import members
 import probe
 import systems
 from frame import Figure, Row, Target
-from harness import BIN, wire
+from harness import wire
 from harness.cluster import Cluster
+from harness.disks import allow_delayed_syncs, delayed_syncs
 from harness.node import COMBINED
 from harness.wait import until
 from sites import Client, Site
@@ -90,7 +91,7 @@ def slow_reads(pid, directory):
 def two_directories(program):
     node, = Cluster(systems.new_directory("slow-syncs"), [COMBINED], SETTINGS, program).nodes
     node.settings.append(f"log.dirs={node.dir}/healthy,{node.dir}/slow")
-    node.env = {"LD_PRELOAD": str(BIN / "bench_slow_syncs.so"), "SLOW_SYNCS": str(node.dir / "slow-syncs")}
+    allow_delayed_syncs(node)
     return Site(program, [node.start()])
 
 
@@ -118,9 +119,7 @@ def slow_syncs(site):
                    "commit": committer.commit,
                    "healthy": producer(healthy, "healthy"),
                    "durable": producer(durable, "durable")}
-        link = Path(node.env["SLOW_SYNCS"])
-        link.symlink_to(node.dir / "slow")
-        at_end.callback(link.unlink)
+        at_end.enter_context(delayed_syncs([node], 2000, node.dir / "slow"))
         yield turn
 
 

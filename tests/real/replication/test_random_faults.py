@@ -1,15 +1,17 @@
 """Three nodes with the default timeouts get one round of faults after the other (faults.py), while clients work (workload.py).
 
- 1. During a single fault, all partitions take records again soon.
+ 1. During a single fault, all partitions take records again soon. While syncs are slow or a link is full, they do so again and again.
  2. After each round the cluster heals by itself: `weir status` is content, and the files of all replicas are whole and equal.
  3. No acknowledged record is lost, duplicated or reordered, and no deleted key comes back. One producer is Java's, with its defaults.
  4. Memory is flat after the first five minutes. A restart would hide a leak, so one node gets only the faults that its process survives.
-    Outages of all nodes come in the last quarter of the time, when memory is no longer measured.
+    Outages of all nodes come in the last quarter of the time, when memory is no longer measured. Slow syncs and full links
+    come again between those outages, and then all three nodes have 16 serving loops.
 
 SEED=n repeats the order of the faults, and FAULTS=name,... allows only these."""
 import collections
 import contextlib
 import http.client
+import itertools
 import os
 import random
 import re
@@ -22,7 +24,7 @@ import pytest
 
 from harness import process
 from harness.cluster import Cluster
-from harness.disks import Image
+from harness.disks import Image, allow_delayed_syncs
 from harness.kafka import JavaProducer
 from harness.load import PARTITIONS
 from harness.network import Network
@@ -34,11 +36,13 @@ from real.faults import FAULTS, Disk, Partition, use_own_boot_id
 from real.random_requests import seeded_random
 from real.workload import COMPACTED, KEYED, OFFSETS, PLAIN, TRANSACTION_STATE, TRANSACTIONAL, Workload
 
-pytestmark = [pytest.mark.root, pytest.mark.java, pytest.mark.needs("ip", "fsfreeze"), pytest.mark.no_sanitizer]
+pytestmark = [pytest.mark.root, pytest.mark.java, pytest.mark.needs("ip", "tc", "fsfreeze"), pytest.mark.no_sanitizer]
 
 GIVE_WAY_SECONDS = 25  # less than replica.lag.time.max.ms, after which even a leader that is told nothing drops a follower
 AUDIT_SECONDS, FINAL_CHECK_SECONDS = 60, 45
-WARM_UP_MINUTES = 5
+SLOWNESS_SECONDS = [5, 10, 20]
+WARM_UP_MINUTES, MEASURED_MINUTES_MIN = 5, 6
+MANY_LOOPS = "num.serving.threads=16"  # those of a machine with 32 cores
 # In a run of 30 minutes, some 100 faults lie between the figures that are compared. So a leak of 2 KiB for each fault fails the test.
 GROWTH_MAX = {"heap": 128 << 10, "resident": 512 << 10, "files": 10}
 METRICS_PORT = 9404
@@ -62,7 +66,7 @@ WATCHED = [*(Partition(topic, p) for topic in (PLAIN, TRANSACTIONAL, KEYED, OFFS
 class World:
     """The cluster, its machines and its clients. whole: partition -> the offsets that all replicas had when the cluster last healed."""
 
-    def __init__(self, directory, stack):
+    def __init__(self, directory, stack, measures_memory=True):
         JavaProducer.build()  # before the test gets its private network
         self.cluster = Cluster(directory, settings=SETTINGS)
         self.network, self.disks, self.survivor = Network(self.cluster), {}, self.cluster.node(1)
@@ -73,10 +77,11 @@ class World:
             self.disks[node] = Disk(stack.enter_context(Image(below.path / "disk", 96)), below)
             node.data = self.disks[node].top.path / "data"
             use_own_boot_id(node)
+            allow_delayed_syncs(node)
         self.cluster.node(2).settings.append(f"metadata.log.dir={self.cluster.node(2).dir}/metadata")  # the others have a single disk
-        # 16 loops are those of a machine with 32 cores. Their memory takes ten minutes to level off, so the node that is measured has two.
+        # The memory of 16 loops takes ten minutes to level off, so the node that is measured has two.
         for node in self.cluster.nodes:
-            node.settings.append(f"num.serving.threads={2 if node is self.survivor else 16}")
+            node.settings.append("num.serving.threads=2" if measures_memory and node is self.survivor else MANY_LOOPS)
         self.survivor.settings.append(f"metrics.listener={self.survivor.host}:{METRICS_PORT}")
         stack.push(self._keep_files_after_a_failure)
         self.workload = Workload(self.cluster.start())
@@ -156,6 +161,17 @@ class Run:
     def _say(self, text):
         print(time.strftime("%H:%M:%S", time.gmtime()), text, flush=True)
 
+    def _check_writable(self, fault, nodes, since, seconds):
+        """Waits until all partitions have taken a record, and repeats that for `seconds`."""
+        end = time.monotonic() + seconds
+        while True:
+            self.world.workload.wait_writable(nodes, GIVE_WAY_SECONDS)
+            self.outages[fault.name] = max(self.outages[fault.name], time.monotonic() - since)
+            if time.monotonic() >= end:
+                return
+            time.sleep(0.2)
+            since = time.monotonic()
+
     def round(self, faults, rng):
         """Injects the faults, each into another node, and undoes them."""
         world, victims = self.world, []
@@ -167,9 +183,11 @@ class Run:
                 details = stack.enter_context(fault.inject(world, victims[-1], random.Random(rng.random())))
                 self._say(f"{fault.name}, node {victims[-1].id} {details}")
                 self.faults[fault.name] += 1
+            lasts = rng.choice(SLOWNESS_SECONDS) if any(f.is_slowness for f in faults) else 0
             if len(faults) == 1 and not faults[0].ends_all:
-                world.workload.wait_writable(others(world.cluster.nodes, *victims) + victims, GIVE_WAY_SECONDS)
-                self.outages[fault.name] = max(self.outages[fault.name], time.monotonic() - began)
+                self._check_writable(fault, others(world.cluster.nodes, *victims) + victims, began, lasts)
+            else:
+                time.sleep(lasts)
             time.sleep(rng.choice([0, 0.5, 2, 6]))
         seconds = world.wait_healed()
         self._say(f"    healed in {seconds:.1f} s")
@@ -183,6 +201,12 @@ class Run:
             world.workload.audit()
             world.wait_healed()
             self._audited = time.monotonic()
+
+    def rounds_until(self, deadline, rounds, rng):
+        for faults in rounds:
+            self.round(faults, rng)
+            if time.time() > deadline:
+                return
 
     def _median(self, figure, minutes):
         return statistics.median(sample[figure] for minute in minutes for sample in self.memory[minute])
@@ -218,6 +242,14 @@ def random_rounds(rng, faults):
             yield [fault, rng.choice(second)] if second and rng.random() < 0.25 else [fault]
 
 
+def interleave(outages, slowness):
+    """A round of slowness takes as long as several outages, so it follows only every fourth outage."""
+    for n, outage in enumerate(outages):
+        yield outage
+        if n % 4 == 0:
+            yield from itertools.islice(slowness, 1)
+
+
 def test_the_cluster_heals_after_three_fixed_faults(tmp_path):
     """It keeps the long test working."""
     rng = random.Random(1)
@@ -233,17 +265,20 @@ def test_the_cluster_heals_after_three_fixed_faults(tmp_path):
 @pytest.mark.timeout(0)
 def test_the_cluster_heals_after_random_faults(tmp_path, capsys):
     """It runs for MINUTES."""
-    end = time.time() + 60 * float(os.environ.get("MINUTES", 3)) - FINAL_CHECK_SECONDS
+    minutes = float(os.environ.get("MINUTES", 3))
+    end = time.time() + 60 * minutes - FINAL_CHECK_SECONDS
     faults = [FAULTS[name] for name in os.environ.get("FAULTS", ",".join(FAULTS)).split(",")]
     with capsys.disabled(), contextlib.ExitStack() as stack:
-        rng, run = seeded_random(), Run(World(tmp_path, stack))
+        rng, run = seeded_random(), Run(World(tmp_path, stack, measures_memory=minutes >= WARM_UP_MINUTES + MEASURED_MINUTES_MIN))
         stack.callback(lambda: print("", *run.summary(), sep="\n"))
         of_one, of_all = [f for f in faults if not f.ends_all], [f for f in faults if f.ends_all]
-        for allowed, deadline in (of_one, end - (end - time.time()) / 4), (of_all or of_one, end):
-            for chosen in random_rounds(rng, allowed):
-                run.round(chosen, rng)
-                if time.time() > deadline:
-                    break
+        run.rounds_until(end - (end - time.time()) / 4, random_rounds(rng, of_one), rng)
+        if of_all:
+            run.world.survivor.settings.append(MANY_LOOPS)  # from the first outage on
+            slow = random_rounds(rng, [f for f in faults if f.is_slowness])
+            run.rounds_until(end, interleave(random_rounds(rng, of_all), slow), rng)
+        else:
+            run.rounds_until(end, random_rounds(rng, of_one), rng)
         run.acknowledged = run.world.end_and_check()
     if not run.growth():
         pytest.skip("not reached: the run was too short for the check of memory")

@@ -683,6 +683,7 @@ static void stream_continue(struct fetch_stream *s)
     if (is_catching_up(s))
         release_caught_up(s);
     if (!has_partitions(s)) {
+        s->was_withheld = false;
         arena_drop(&s->arena);
         fetch_buffer_drop(&s->buffer);
         return;

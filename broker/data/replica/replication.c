@@ -363,11 +363,24 @@ static bool awaits_stored_epoch(const struct replication *r, int64_t now_ms)
     return r->owes_epoch;
 }
 
+/* When a member of the ISR lags, the lagging followers outside the ISR count as dropped too. They would be no better in its place. */
+static void note_dropped_followers(struct replication *r, int64_t now_ms)
+{
+    bool has_lagging_member = false;
+
+    for (int i = 0; i < r->n; i++)
+        has_lagging_member |= r->followers[i].in_isr && !is_caught_up(r, &r->followers[i], now_ms);
+    for (int i = 0; i < r->n && has_lagging_member; i++)
+        if (!is_caught_up(r, &r->followers[i], now_ms))
+            r->followers[i].dropped_at = r->followers[i].end;
+}
+
 /* Returns true if a new ISR is to be sent to the controller. */
 bool replication_propose_isr(struct replication *r, int64_t now_ms)
 {
     if (r->role != ROLE_LEADER || r->proposing || awaits_stored_epoch(r, now_ms))
         return false;
+    note_dropped_followers(r, now_ms);
     for (int i = 0; i < r->n; i++) {
         struct replica *f = &r->followers[i];
 
@@ -375,8 +388,6 @@ bool replication_propose_isr(struct replication *r, int64_t now_ms)
             now_ms < f->retry_ms || (f->is_barred && !f->in_isr) ? f->in_isr : belongs_in_isr(r, f, now_ms);
         r->proposing |= f->proposed != f->in_isr;
         f->released &= !f->proposed;
-        if (f->in_isr && !f->proposed)
-            f->dropped_at = f->end;
     }
     r->proposing |= is_release_due(r, now_ms);
     if (r->proposing)

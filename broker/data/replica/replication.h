@@ -75,7 +75,7 @@ struct replica {
     int64_t leader_end;   /* the leader's log end offset at the time of the follower's last fetch */
     int64_t fetched_ms;   /* the time of the follower's last fetch */
     int64_t caught_up_ms; /* when the follower last had all records of the leader */
-    /* The follower's log end offset when the leader last proposed to drop it for its lag (rule 4), or -1. */
+    /* The follower's log end offset when it last counted as dropped for its lag (rule 4), or -1. */
     int64_t dropped_at;
     /* When the back-off ends that began when the controller removed this follower from the ISR, or refused to
      * add it (rule 6); 0 if there was no such back-off. */

@@ -522,3 +522,20 @@ TEST(replication, a_follower_that_stands_still_does_not_rejoin)
     CHECK_STR(proposal(&w, text), "13");
     fixture_drop(&w);
 }
+
+/* A lagging follower isn't replaced by one that stands still outside the ISR. */
+TEST(replication, followers_that_stand_still_do_not_swap_places)
+{
+    struct fixture w;
+    char text[8];
+
+    fixture_init(&w);
+    w.replicas[1].in_isr = false;
+    apply_image(&w);
+    follower_fetch(&w, 2, 10);
+    follower_fetch(&w, 3, 10);
+    set_log_end(&w, 20);
+    w.now_ms = LAG_MS + 1;
+    CHECK_STR(proposal(&w, text), "1");
+    fixture_drop(&w);
+}

@@ -3,6 +3,7 @@
 #include "broker/api/share/share_lag.h"
 #include "broker/api/topic_rules.h"
 #include "broker/api/transactions/init_producer_id.h"
+#include "broker/data/replica/shared_probes.h"
 #include "broker/data/replica/strays/strays.h"
 #include "broker/data/replica/tier/cache.h"
 #include "broker/data/replica/tier/uploader.h"

@@ -717,7 +717,7 @@ static enum fetch_progress take_progress(struct fetch_stream *s)
 }
 
 /* Returns true if the leader needs further checks. */
-static bool check_leader(struct fetchers *f, struct leader *l)
+static bool check_leader(struct fetchers *f, struct leader *l, int64_t late_ms)
 {
     enum fetch_progress of_stream[STREAM_KINDS], progress = FETCH_IDLE;
 
@@ -727,7 +727,7 @@ static bool check_leader(struct fetchers *f, struct leader *l)
             channel_cancel(f->channels[kind], l->id);
         progress = of_stream[kind] > progress ? of_stream[kind] : progress;
     }
-    if (leader_watch_check(&l->watch, progress, f->probes))
+    if (leader_watch_check(&l->watch, progress, late_ms, f->probes))
         for (int kind = 0; kind < STREAM_KINDS; kind++)
             if (of_stream[kind] == FETCH_WAITING)
                 channel_cancel(f->channels[kind], l->id);
@@ -737,9 +737,10 @@ static bool check_leader(struct fetchers *f, struct leader *l)
 static void on_check_due(struct timer *t)
 {
     struct fetchers *f = container_of(t, struct fetchers, check);
+    const int64_t late_ms = (loop_now(f->ps->owner->loop) - t->due) / NS_PER_MS;
 
     list_each (it, &f->leaders)
-        if (check_leader(f, container_of(it, struct leader, link)))
+        if (check_leader(f, container_of(it, struct leader, link), late_ms))
             schedule_check(f);
 }
 

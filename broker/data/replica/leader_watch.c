@@ -1,12 +1,15 @@
 #include "broker/data/replica/leader_watch.h"
 #include "base/version.h"
+#include "broker/data/replica/shared_probes.h"
 #include "broker/node/reports.h"
 #include "proto/schema/ApiVersions.h"
 
-enum {
-    PROBE_TIMEOUT_MS = 1500,                 /* enough for TCP to send a lost SYN again */
-    UNREACHABLE_MS = 2000 + LEADER_CHECK_MS, /* of silence, beyond replica.fetch.wait.max.ms */
-};
+enum { UNREACHABLE_MS = 2000 + LEADER_CHECK_MS }; /* of silence, beyond replica.fetch.wait.max.ms */
+
+static int64_t now_ms(const struct leader_watch *w)
+{
+    return loop_now(w->owner->loop) / NS_PER_MS;
+}
 
 static void on_probe_done(struct node_call *call)
 {
@@ -14,6 +17,8 @@ static void on_probe_done(struct node_call *call)
 
     w->probing = false;
     w->probe_answered = !call->err;
+    if (w->probe_answered)
+        shared_probes_note_answer(w->owner->node->shared_probes, w->leader, now_ms(w));
     arena_drop(&w->arena);
 }
 
@@ -37,7 +42,7 @@ static void send_probe(struct leader_watch *w, struct channel *probes)
 
 static void observe(struct leader_watch *w, bool unreachable)
 {
-    if (health_problem_observe(&w->unreachable, unreachable, loop_now(w->owner->loop) / NS_PER_MS))
+    if (health_problem_observe(&w->unreachable, unreachable, now_ms(w)))
         report_leader_health(w->owner->node, (struct leader_health){w->leader, unreachable});
 }
 
@@ -49,16 +54,35 @@ static bool is_answer_due(const struct leader_watch *w, enum fetch_progress prog
     return b && !b->reg.fenced && (progress != FETCH_IDLE || w->unreachable.present);
 }
 
-bool leader_watch_check(struct leader_watch *w, enum fetch_progress progress, struct channel *probes)
+/* Returns true if a probe of any loop has got a response since the last check. */
+static bool take_probe_result(struct leader_watch *w)
 {
-    const int64_t wait_ms = config_int(w->owner->config, C_replica_fetch_wait_max_ms);
-    bool was_unreachable = w->silent_ms >= wait_ms + UNREACHABLE_MS;
-    bool answered = progress == FETCH_ANSWERED || (w->probe_answered && progress != FETCH_FAILING);
+    const bool answered = w->probe_answered || shared_probes_answered_since(w->owner->node->shared_probes,
+                                                                            w->leader, w->checked_ms);
 
     w->probe_answered = false;
-    w->silent_ms = answered || !is_answer_due(w, progress) ? 0 : w->silent_ms + LEADER_CHECK_MS;
+    w->checked_ms = now_ms(w);
+    return answered;
+}
+
+bool leader_watch_check(struct leader_watch *w, enum fetch_progress progress, int64_t late_ms,
+                        struct channel *probes)
+{
+    const int64_t wait_ms = config_int(w->owner->config, C_replica_fetch_wait_max_ms);
+    const bool was_unreachable = w->silent_ms >= wait_ms + UNREACHABLE_MS;
+    const bool probe_answered = take_probe_result(w);
+    const bool answered = progress == FETCH_ANSWERED || (probe_answered && progress != FETCH_FAILING);
+    /* While this loop didn't run, its requests may have timed out before they were even sent. */
+    const bool has_slept = late_ms >= LEADER_CHECK_MS;
+    bool needs_probe;
+
+    if (answered || !is_answer_due(w, progress) || (has_slept && !was_unreachable))
+        w->silent_ms = 0;
+    else
+        w->silent_ms += LEADER_CHECK_MS;
     observe(w, w->silent_ms >= wait_ms + UNREACHABLE_MS);
-    if (w->silent_ms > wait_ms && progress != FETCH_FAILING && !w->probing)
+    needs_probe = w->silent_ms > wait_ms && progress != FETCH_FAILING && !w->probing;
+    if (needs_probe && shared_probes_begin(w->owner->node->shared_probes, w->leader, now_ms(w)))
         send_probe(w, probes);
     return was_unreachable && w->silent_ms == 0;
 }
@@ -70,5 +94,6 @@ bool leader_watch_is_active(const struct leader_watch *w)
 
 void leader_watch_init(struct leader_watch *w, struct serving_loop *owner, int32_t leader)
 {
-    *w = (struct leader_watch){.owner = owner, .leader = leader};
+    *w = (struct leader_watch){
+        .owner = owner, .leader = leader, .checked_ms = loop_now(owner->loop) / NS_PER_MS};
 }

@@ -7,8 +7,11 @@
  * the fetches nor the probe get a response. The probes then go on until that broker responds or is fenced,
  * even if nothing is fetched from it any more. node/health_problem.h says when the problem counts as over.
  *
- * Waits are measured by counting checks and not by the clock, so a pause of this process isn't taken for a
- * silent leader.
+ * The serving loops of a broker share their probes (shared_probes.h), so a leader that is slow already
+ * doesn't get a TLS handshake and a login from each loop.
+ *
+ * A loop that didn't run can't tell whether the leader was silent. So waits are measured by counting checks
+ * and not by the clock, and the count begins again when the loop has missed a whole check.
  *
  * Loop:   the serving loop that fetches.
  * Memory: the watch must stay valid until the channel for the probes has stopped. */
@@ -32,6 +35,7 @@ struct leader_watch { /* only leader_watch.c uses the fields */
     int32_t leader;
     int64_t silent_ms;
     struct health_problem unreachable;
+    int64_t checked_ms; /* the time of the last check */
     bool probing, probe_answered;
     struct arena arena;
     struct node_call probe;
@@ -41,8 +45,9 @@ void leader_watch_init(struct leader_watch *w, struct serving_loop *owner, int32
 /* Returns true while leader_watch_check() must be called even if nothing is fetched from the leader. */
 bool leader_watch_is_active(const struct leader_watch *w);
 /* Decides from `progress` whether the leader is reachable, and sends a probe (an ApiVersions request) to the
- * leader on the channel `probes` if needed. Call it every LEADER_CHECK_MS. The channel must be `transient`
+ * leader on the channel `probes` if needed. Call it every LEADER_CHECK_MS; `late_ms` says how overdue this call is. The channel must be `transient`
  * (channel.h), so that each probe uses a new connection. Returns true if the leader responds again after it
  * was unreachable. The caller should then close each connection that is still silent, because TCP may wait a
  * long time before it retransmits. */
-bool leader_watch_check(struct leader_watch *w, enum fetch_progress progress, struct channel *probes);
+bool leader_watch_check(struct leader_watch *w, enum fetch_progress progress, int64_t late_ms,
+                        struct channel *probes);

@@ -4,6 +4,7 @@
 #include "base/text/units.h"
 #include "cluster/balancer_status.h"
 #include "cluster/examination.h"
+#include "metadata/broker_health.h"
 #include "proto/lag_codes.h"
 #include "proto/schema/NodeStatus.h"
 
@@ -144,6 +145,16 @@ static void network_check(struct examination *x)
             blame_broker(x, b, FINDING_LEADER_UNREACHABLE);
         }
     add_cause(x, FINDING_LEADER_UNREACHABLE, &cuts, NULL);
+}
+
+static void waiting_cuts_check(struct examination *x, enum cut_wait wait, enum finding_id id)
+{
+    struct subjects reporters = {0};
+
+    for (const struct view_broker *b = x->view->brokers; b < x->view->brokers + x->view->n_brokers; b++)
+        if (b->cut_wait == (int8_t)wait && b->unreachable_leaders.n > 0)
+            SUBJECT_PRINTF(x, &reporters, "%d", b->id);
+    add_cause(x, id, &reporters, NULL);
 }
 
 static void limits_check(struct examination *x)
@@ -902,6 +913,8 @@ static void examine(struct examination *x)
     unhealthy_dirs_check(x, FINDING_DIRECTORY_HANGS);
     unhealthy_dirs_check(x, FINDING_DIRECTORY_FULL);
     network_check(x);
+    waiting_cuts_check(x, CUT_WAIT_MOST_ACCUSED, FINDING_MOVES_PAUSED);
+    waiting_cuts_check(x, CUT_WAIT_BUDGET, FINDING_MOVES_DELAYED);
     losses_check(x);
     repairs_check(x);
     quorum_check(x);

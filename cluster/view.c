@@ -288,6 +288,7 @@ void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
     b->hanging_dirs = (struct view_names){status->hanging_log_dirs.v, status->hanging_log_dirs.n};
     b->late_threads = (struct view_names){status->late_threads.v, status->late_threads.n};
     b->unreachable_leaders = (struct ids){status->unreachable_leaders.v, status->unreachable_leaders.n};
+    b->cut_wait = status->cut_wait;
     b->omits_logs = status->leaderless_logs.n >= LOG_REPORTS_MAX;
     b->metadata_damaged = status->metadata_damaged;
     b->committed_set_aside =

@@ -7,6 +7,19 @@
 
 enum { CUTS_MAX = 1000 }; /* in one heartbeat */
 
+/* Rules 4 to 6 of the header. */
+enum {
+    /* A follower reports a leader after 3 s of silence. So moves cause no cut that is reported sooner. */
+    SAME_FAULT_MS = 3000,
+    /* Brokers need some tens of microseconds for a changed partition. So even a broker with a hundredth of a
+     * core has applied the moves before the next ones begin. */
+    MOVE_COST_MS = 10,
+    MOVES_COST_MAX_MS = 300000,
+    /* When a fault of the whole network ends, the brokers withdraw their cuts one after the other. The last
+     * cuts must not look like the fault of a single broker. */
+    PAUSE_AFTER_MS = 10000,
+};
+
 /* A sorted array without duplicates. Its elements have no padding, so their bytes can be compared. */
 struct set {
     void *v;
@@ -19,18 +32,28 @@ struct broker_report {
     bool active;
     bool is_busy;
     enum { REPORT_AWAITED, REPORT_OVERDUE, REPORT_RECEIVED } state;
-    int n_dirs;             /* as registered */
-    int n_cuts;             /* that it takes part in, at either end */
+    int n_dirs;           /* as registered */
+    int n_reported;       /* the cuts that it takes part in, at either end */
+    int n_accepted;       /* how many of these are accepted */
+    bool has_waiting_cut; /* a cut that it reports isn't accepted */
+    bool is_blamed;       /* for the fault whose cuts were accepted, so further cuts count at once (rule 4) */
     struct set unwritable;  /* struct uuid */
     struct set damaged;     /* struct listed_replica */
     struct set unverified;  /* struct listed_replica */
     struct set unreachable; /* int32_t */
+    struct set accepted;    /* int32_t; a part of `unreachable` */
 };
 
 struct broker_health {
     struct heap *heap;
     VECTOR(struct broker_report) brokers; /* those of the image, by id */
     bool any;
+    bool has_waiting_cut;
+    bool are_most_accused;
+    int64_t same_fault_until_ms; /* rule 4 */
+    int64_t paid_ms;             /* rule 5 */
+    int64_t paused_until_ms;     /* rule 6 */
+    enum cut_wait wait;          /* of the cuts that aren't accepted */
 };
 
 /* ---- sets ---- */
@@ -101,6 +124,7 @@ static void remove_broker(struct broker_health *a, int at)
     heap_free(a->heap, a->brokers.v[at].damaged.v);
     heap_free(a->heap, a->brokers.v[at].unverified.v);
     heap_free(a->heap, a->brokers.v[at].unreachable.v);
+    heap_free(a->heap, a->brokers.v[at].accepted.v);
     vector_remove(&a->brokers, at, 1);
 }
 
@@ -109,26 +133,45 @@ static bool cut_counts(const struct broker_report *from, const struct broker_rep
     return from && to && from != to && from->active && to->active;
 }
 
-/* Computes `any`, and each broker's n_cuts. */
+static bool has_id(struct set ids, int32_t id)
+{
+    return set_find(ids, &IDS, &id) != NULL;
+}
+
+static void count_cuts_from(struct broker_health *a, struct broker_report *from)
+{
+    const int32_t *leaders = from->unreachable.v;
+
+    from->has_waiting_cut = false;
+    for (int i = 0; i < from->unreachable.n; i++) {
+        struct broker_report *to = find_broker(a, leaders[i]);
+        const bool is_accepted = has_id(from->accepted, leaders[i]);
+
+        if (!cut_counts(from, to))
+            continue;
+        from->n_reported++;
+        to->n_reported++;
+        from->n_accepted += is_accepted;
+        to->n_accepted += is_accepted;
+        from->has_waiting_cut |= !is_accepted;
+    }
+}
+
+/* Computes what follows from the reports: `any`, the numbers of cuts, and whether cuts wait. */
 static void sum_up(struct broker_health *a)
 {
-    a->any = false;
     for (int i = 0; i < a->brokers.n; i++)
-        a->brokers.v[i].n_cuts = 0;
+        a->brokers.v[i].n_reported = a->brokers.v[i].n_accepted = 0;
+    for (int i = 0; i < a->brokers.n; i++)
+        count_cuts_from(a, &a->brokers.v[i]);
+    a->any = a->has_waiting_cut = false;
     for (int i = 0; i < a->brokers.n; i++) {
-        struct broker_report *from = &a->brokers.v[i];
-        const int32_t *leaders = from->unreachable.v;
+        struct broker_report *b = &a->brokers.v[i];
 
-        for (int j = 0; j < from->unreachable.n; j++) {
-            struct broker_report *to = find_broker(a, leaders[j]);
-
-            if (cut_counts(from, to)) {
-                from->n_cuts++;
-                to->n_cuts++;
-            }
-        }
-        a->any |= from->unwritable.n > 0 || from->damaged.n > 0 || from->n_cuts > 0;
-        a->any |= from->active && from->state == REPORT_OVERDUE;
+        b->is_blamed &= b->n_accepted > 0;
+        a->has_waiting_cut |= b->has_waiting_cut;
+        a->any |= b->unwritable.n > 0 || b->damaged.n > 0 || b->n_reported > 0;
+        a->any |= b->active && b->state == REPORT_OVERDUE;
     }
 }
 
@@ -158,6 +201,109 @@ bool health_set_image(struct broker_health *a, const struct image *image)
     if (changed)
         sum_up(a);
     return changed;
+}
+
+/* ---- accepting cuts ---- */
+
+static bool reports_cut(const struct broker_report *from, const struct broker_report *to)
+{
+    return cut_counts(from, to) && has_id(from->unreachable, to->id);
+}
+
+/* A broker is accused if it gets the blame for another broker's report. If all brokers report each other, all cuts are ties. So a broker
+ * is also accused if it ties with most other brokers. A single broken link accuses nobody, even in a cluster of two. */
+static bool is_accused(const struct broker_health *a, const struct broker_report *b, int n_active)
+{
+    int n_ties = 0;
+
+    for (int i = 0; b->n_reported > 0 && i < a->brokers.n; i++) {
+        const struct broker_report *from = &a->brokers.v[i];
+
+        if (!reports_cut(from, b))
+            continue;
+        if (from->n_reported < b->n_reported)
+            return true;
+        n_ties += from->n_reported == b->n_reported;
+    }
+    return n_ties >= 2 && 2 * n_ties > n_active - 1;
+}
+
+static bool are_most_accused(const struct broker_health *a)
+{
+    int n_active = 0, n_accused = 0;
+
+    for (int i = 0; i < a->brokers.n; i++)
+        n_active += a->brokers.v[i].active;
+    for (int i = 0; i < a->brokers.n; i++)
+        n_accused += is_accused(a, &a->brokers.v[i], n_active);
+    return 2 * n_accused > n_active;
+}
+
+static struct broker_report *blamed_end(struct broker_report *from, struct broker_report *to)
+{
+    return from->n_reported < to->n_reported ? to : from;
+}
+
+/* Accepts those cuts of one broker that need not wait. While all cuts are accepted, it also notes who is blamed for them. Returns true if the
+ * accepted cuts have changed. */
+static bool accept_cuts_from(struct broker_health *a, struct broker_report *from, bool accepts_all)
+{
+    const int32_t *leaders = from->unreachable.v;
+    const int n_eligible = a->wait == CUT_WAIT_MOST_ACCUSED ? 0 : from->unreachable.n;
+    struct set accepted = set_new(a->heap, &IDS, n_eligible, CUTS_MAX);
+
+    accepted.n = 0;
+    for (int i = 0; i < n_eligible; i++) {
+        struct broker_report *to = find_broker(a, leaders[i]);
+        struct broker_report *blamed = cut_counts(from, to) ? blamed_end(from, to) : NULL;
+
+        if (blamed && accepts_all)
+            blamed->is_blamed = true;
+        if (has_id(from->accepted, leaders[i]) || (blamed && blamed->is_blamed))
+            ((int32_t *)accepted.v)[accepted.n++] = leaders[i];
+    }
+    return set_replace(a->heap, &from->accepted, &IDS, accepted);
+}
+
+static bool accept_cuts(struct broker_health *a, bool accepts_all)
+{
+    bool changed = false;
+
+    /* The first report of a fault is a tie, which blames the follower. Later reports must be able to take that blame back. */
+    for (int i = 0; accepts_all && i < a->brokers.n; i++)
+        a->brokers.v[i].is_blamed = false;
+    for (int i = 0; i < a->brokers.n; i++)
+        changed |= accept_cuts_from(a, &a->brokers.v[i], accepts_all);
+    sum_up(a);
+    return changed;
+}
+
+/* Applies rules 4 to 6 to the present reports. Returns true if the accepted cuts have changed. */
+static bool review_cuts(struct broker_health *a, int64_t now_ms)
+{
+    const bool were_most_accused = a->are_most_accused;
+    bool changed;
+
+    a->are_most_accused = are_most_accused(a);
+    if (a->are_most_accused || were_most_accused) {
+        a->paused_until_ms = now_ms + PAUSE_AFTER_MS;
+        a->same_fault_until_ms = 0;
+    }
+    a->wait = now_ms < a->paused_until_ms ? CUT_WAIT_MOST_ACCUSED : CUT_WAIT_BUDGET;
+    changed = accept_cuts(a, now_ms < a->same_fault_until_ms);
+    if (a->has_waiting_cut && a->wait == CUT_WAIT_BUDGET && now_ms >= a->paid_ms) {
+        a->same_fault_until_ms = now_ms + SAME_FAULT_MS;
+        changed |= accept_cuts(a, true);
+    }
+    return changed;
+}
+
+void health_charge_moves(struct broker_health *a, int32_t n_partitions, int64_t now_ms)
+{
+    const int64_t unpaid_ms = a->paid_ms > now_ms ? a->paid_ms - now_ms : 0;
+    const int64_t cost_ms = unpaid_ms + (int64_t)n_partitions * MOVE_COST_MS;
+
+    a->paid_ms = now_ms + (cost_ms < MOVES_COST_MAX_MS ? cost_ms : MOVES_COST_MAX_MS);
 }
 
 /* ---- reports ---- */
@@ -218,7 +364,8 @@ static struct set unreachable_leaders(const struct broker_health *a, const struc
     return s;
 }
 
-enum health_news health_note(struct broker_health *a, const struct BrokerHeartbeatRequest *beat)
+enum health_news health_note(struct broker_health *a, const struct BrokerHeartbeatRequest *beat,
+                             int64_t now_ms)
 {
     struct broker_report *b = find_broker(a, beat->broker_id);
     enum health_news news = NEWS_NONE;
@@ -242,6 +389,8 @@ enum health_news health_note(struct broker_health *a, const struct BrokerHeartbe
     b->state = REPORT_RECEIVED;
     if (news != NEWS_NONE)
         sum_up(a);
+    if ((news != NEWS_NONE || a->has_waiting_cut) && review_cuts(a, now_ms) && news < NEWS_OF_CUTS)
+        news = NEWS_OF_CUTS;
     return news;
 }
 
@@ -283,14 +432,21 @@ bool health_has_cut(const struct broker_health *a, int32_t follower, int32_t lea
 {
     const struct broker_report *from = find_report(a, follower);
 
-    return from && set_find(from->unreachable, &IDS, &leader) && cut_counts(from, find_broker(a, leader));
+    return from && has_id(from->accepted, leader) && cut_counts(from, find_broker(a, leader));
 }
 
 int health_count_cuts(const struct broker_health *a, int32_t broker)
 {
     const struct broker_report *b = find_report(a, broker);
 
-    return b ? b->n_cuts : 0;
+    return b ? b->n_reported : 0;
+}
+
+enum cut_wait health_cut_wait(const struct broker_health *a, int32_t broker)
+{
+    const struct broker_report *b = find_report(a, broker);
+
+    return b && b->has_waiting_cut ? a->wait : CUT_WAIT_NONE;
 }
 
 static const struct listed_replica *find_replica(struct set s, const struct record_partition *p)
@@ -332,8 +488,9 @@ static bool is_unwritable(const struct broker_health *a, const struct broker_rep
 
 static bool is_cut_off(const struct broker_health *a, const struct broker_report *b, struct ids replicas)
 {
-    for (int i = 0; b->n_cuts > 0 && i < replicas.n; i++)
-        if (health_has_cut(a, replicas.v[i], b->id) && health_count_cuts(a, replicas.v[i]) < b->n_cuts)
+    for (int i = 0; b->n_accepted > 0 && i < replicas.n; i++)
+        if (health_has_cut(a, replicas.v[i], b->id) &&
+            find_broker(a, replicas.v[i])->n_accepted < b->n_accepted)
             return true;
     return false;
 }
@@ -368,7 +525,7 @@ void health_clear(struct broker_health *a)
 {
     while (a->brokers.n > 0)
         remove_broker(a, a->brokers.n - 1);
-    a->any = false;
+    a->any = a->has_waiting_cut = a->are_most_accused = false;
 }
 
 void health_drop(struct broker_health *a)

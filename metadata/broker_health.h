@@ -13,12 +13,23 @@
  * cut off from all others takes part in every cut, so its own reports never put the blame on another broker.
  * Only cuts between active brokers (unfenced, and not shutting down) count.
  *
+ * An overloaded broker is as silent as one that is cut off, and moving partitions adds to the load of all
+ * brokers. So a reported cut moves nothing until the controller has *accepted* it (rules 4 to 6). All other
+ * problems count at once.
+ *
  * 1. Each heartbeat replaces the broker's last report. A report is forgotten when the broker's epoch changes.
  * 2. A node stores its Raft vote before it learns of a new controller, so a hanging disk can keep the node
  *    from reporting at all. Therefore a broker joins no ISR before its first report, and its directories
  *    count as hanging once that first report is overdue.
  * 3. A replica's health doesn't depend on the partition's leader or ISR, except that only a leader can be
  *    HEALTH_BLOCKING. So a change of the leader or the ISR never causes the opposite change.
+ * 4. The first cut is accepted at once, and so are those of the next 3 s, because the moves can't have caused
+ *    these yet. Later cuts are accepted at once if they put the blame on the same brokers.
+ * 5. Any other cut waits until the earlier moves are paid for: 10 ms for each partition that was changed
+ *    because of a cut, and 5 minutes at most. For example, a cut-off broker with 2,500 replicas gives way at
+ *    once, and the next broker no sooner than 25 s later.
+ * 6. While most brokers are accused, and for 10 s afterwards, no cut is accepted, and those that were
+ *    accepted no longer count. No broker would be a better leader then.
  *
  * Loop: the control loop. The queries accept a NULL struct broker_health, which means that all brokers are
  *       healthy. */
@@ -74,8 +85,11 @@ enum health_news {
 bool health_set_image(struct broker_health *a, const struct image *image);
 /* Stores the health problems that a broker's heartbeat lists. Returns the most urgent kind of change since
  * that broker's previous heartbeat. Ignores a heartbeat whose broker epoch differs from the epoch in the
- * image of the last health_set_image(). */
-enum health_news health_note(struct broker_health *a, const struct BrokerHeartbeatRequest *beat);
+ * image of the last health_set_image(). Each heartbeat also accepts the cuts whose wait is over. */
+enum health_news health_note(struct broker_health *a, const struct BrokerHeartbeatRequest *beat,
+                             int64_t now_ms);
+/* Notes that `n_partitions` partitions were changed because of cuts (rule 5). */
+void health_charge_moves(struct broker_health *a, int32_t n_partitions, int64_t now_ms);
 /* Marks each broker that hasn't yet sent a health report to this controller as overdue. The controller then
  * treats the log directories of such a broker as if their disks hung. */
 void health_set_overdue(struct broker_health *a);
@@ -102,8 +116,14 @@ struct listed_replicas health_copy_damaged(const struct broker_health *a, int32_
  * yet that the log is complete. If the report's list is full, all replicas of the broker count as unverified.
  * An unverified replica isn't unhealthy: after an upgrade, all replicas are unverified. */
 bool health_is_unverified(const struct broker_health *a, const struct record_partition *p, int32_t broker);
-/* True if `follower` reports that it can't fetch from `leader`. */
+/* True if `follower` reports that it can't fetch from `leader`, and that cut is accepted. */
 bool health_has_cut(const struct broker_health *a, int32_t follower, int32_t leader);
 /* Returns the number of reports "I can't fetch from that broker" that involve `broker`: those that it makes,
- * and those that others make about it. */
+ * and those that others make about it. Cuts that aren't accepted count too, so that an election which has to
+ * take place anyway avoids the broker. */
 int health_count_cuts(const struct broker_health *a, int32_t broker);
+
+/* Why a cut isn't accepted. BrokerHeartbeat and NodeStatus carry these numbers. */
+enum cut_wait { CUT_WAIT_NONE = 0, CUT_WAIT_BUDGET = 1, CUT_WAIT_MOST_ACCUSED = 2 };
+/* Returns why a cut that the broker reports isn't accepted, or CUT_WAIT_NONE if all of them are. */
+enum cut_wait health_cut_wait(const struct broker_health *a, int32_t broker);

@@ -392,6 +392,7 @@ void decide_stranded_leaders(const struct image *tip, const void *in, void *out,
  * (decide/change.h). Its `in` is unused, and its `out` is this struct, zeroed. */
 struct gave_way {
     int32_t leaders, isrs;      /* how many leaders and how many ISRs have changed */
+    int32_t for_cuts;           /* how many partitions have changed because of a cut (broker_health.h) */
     int32_t broker;             /* the broker of the first replica that lost its leadership or left an ISR */
     enum replica_health health; /* the health of the replica on `broker` */
 };

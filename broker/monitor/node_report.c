@@ -91,6 +91,7 @@ static void add_problems(struct node_report *r, const struct node *node, int64_t
     out->unreachable_leaders.v =
         (int32_t *)ids_copy(&r->arena, (struct ids){s->unreachable_leaders.v, s->unreachable_leaders.n}).v;
     out->unreachable_leaders.n = s->unreachable_leaders.n;
+    out->cut_wait = s->cut_wait;
 }
 
 /* Without a list of voters in the settings, controllers beyond the third may be spares. `image` may be NULL. */

@@ -331,6 +331,8 @@ static void give_way(struct changer *c, int32_t index, struct gave_way *done)
     struct change ch;
     struct ids left;
     bool moved;
+    int32_t broker;
+    enum replica_health health;
 
     c->out->cost++;
     if (!changer_begin_change(c, index, &ch))
@@ -342,10 +344,15 @@ static void give_way(struct changer *c, int32_t index, struct gave_way *done)
         return;
     left = ids_without(c->out, ch.old.isr, ch.now.isr);
     moved = ch.now.leader != ch.old.leader;
-    if (done->leaders + done->isrs == 0 && (moved || left.n > 0)) {
-        done->broker = moved ? ch.old.leader : left.v[0];
-        done->health = changer_health(c, &ch, done->broker, ch.now.leader);
+    if (!moved && left.n == 0)
+        return;
+    broker = moved ? ch.old.leader : left.v[0];
+    health = changer_health(c, &ch, broker, ch.now.leader);
+    if (done->leaders + done->isrs == 0) {
+        done->broker = broker;
+        done->health = health;
     }
+    done->for_cuts += health == HEALTH_CUT_OFF;
     done->leaders += moved;
     done->isrs += left.n > 0;
 }

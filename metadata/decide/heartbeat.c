@@ -230,8 +230,10 @@ void decide_broker_heartbeat(const struct image *tip, const void *in, void *out,
     resp->is_caught_up = req->current_metadata_offset >= b->reg.epoch;
     resp->is_fenced = s->next == FENCED || s->next == MAY_STOP;
     resp->should_shut_down = s->next == MAY_STOP;
-    if (program_of_features(b->reg.features, b->reg.n_features) == PROGRAM_WEIR)
+    if (program_of_features(b->reg.features, b->reg.n_features) == PROGRAM_WEIR) {
         resp->metadata_max_bytes = (int64_t)o->rules->memory_max;
+        resp->cut_wait = (int8_t)health_cut_wait(o->rules->health, b->reg.id);
+    }
 }
 
 /* ---- brokers that the controller found dead ---- */

@@ -70,3 +70,5 @@ response
     LeaseMs           int32  0+  tag=0x7001
     # With LeaseMs: the offset of the voter's committed metadata.
     MetadataOffset    int64  0+  tag=0x7002
+    # weir's own: why the controller doesn't act on the UnreachableLeaders yet (enum cut_wait in metadata/broker_health.h).
+    CutWait           int8   0+  tag=0x7003

@@ -110,3 +110,5 @@ response
         Group               string      0+  entity=groupId
         RebalanceReason     string      0+
         RetentionUsed       int16       0+
+    # As in the last response to this broker's BrokerHeartbeat.
+    CutWait                 int8        0+  tag=34

@@ -22,7 +22,7 @@ struct give_way {
 
 /* A decision doesn't wait until the previous one has committed. If this node's disk hangs, its records still reach the next controller. */
 struct decision {
-    struct node *node;
+    struct give_way *give_way;
     struct ctl_request ctl;
     struct arena arena;
     struct gave_way out;
@@ -35,6 +35,11 @@ static const char *const REASONS[] = {
     [HEALTH_CUT_OFF] = "is cut off from other brokers",
     [HEALTH_UNWRITABLE] =
         "has a log directory that is full or hangs, has an offline replica, or doesn't report its state"};
+
+static int64_t now_ms(const struct give_way *g)
+{
+    return loop_now(g->loop) / NS_PER_MS;
+}
 
 static void decide_within(struct give_way *g, int64_t ms)
 {
@@ -50,11 +55,13 @@ static void on_decided(struct ctl_request *r, enum err err)
 {
     struct decision *d = container_of(r, struct decision, ctl);
     const struct gave_way *out = &d->out;
+    struct give_way *g = d->give_way;
 
+    health_charge_moves(g->health, out->for_cuts, now_ms(g));
     if (!err && out->leaders + out->isrs > 0)
-        TRACE(d->node->io, replicas_gave_way, out->leaders, out->isrs, out->broker, REASONS[out->health]);
+        TRACE(g->node->io, replicas_gave_way, out->leaders, out->isrs, out->broker, REASONS[out->health]);
     arena_drop(&d->arena);
-    heap_free(d->node->heap, d);
+    heap_free(g->node->heap, d);
 }
 
 static void on_decision_due(struct timer *timer)
@@ -63,7 +70,7 @@ static void on_decision_due(struct timer *timer)
     struct decision *d = heap_alloc(g->node->heap, sizeof(*d));
 
     g->due_ns = INT64_MAX;
-    d->node = g->node;
+    d->give_way = g;
     d->ctl = (struct ctl_request){
         .decide = decide_give_way, .out = &d->out, .arena = &d->arena, .done = on_decided};
     arena_init(&d->arena, g->node->heap, SIZE_MAX);
@@ -107,7 +114,7 @@ void give_way_set_active(struct give_way *g, bool active)
 
 void give_way_on_heartbeat(struct give_way *g, const struct BrokerHeartbeatRequest *beat)
 {
-    enum health_news news = health_note(g->health, beat);
+    enum health_news news = health_note(g->health, beat, now_ms(g));
 
     if (news != NEWS_NONE)
         decide_within(g, news == NEWS_OF_REPLICAS ? GATHER_MS : GATHER_CUTS_MS);

@@ -8,6 +8,9 @@
  * whose own report is still on its way, because one cause has hit several brokers, or because the controller
  * is new. A new controller gives each broker log.dir.hang.timeout.ms for its first report.
  *
+ * The partitions that a decision changes because a broker is cut off are charged to the budget for such moves
+ * (rule 5 of metadata/broker_health.h).
+ *
  * Loop:   the control loop.
  * Memory: an image must stay valid until the next image is set. */
 #pragma once

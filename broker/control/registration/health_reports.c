@@ -16,6 +16,7 @@ struct health_reports {
     struct loop *loop;
     VECTOR(struct directory_health) directories;
     VECTOR(struct unreachable_leader) leaders;
+    int8_t cut_wait; /* from the last response to a heartbeat */
     VECTOR(struct set_aside_report) set_aside;
     struct map damaged;    /* partition id → struct damage_report, oldest first */
     struct map unverified; /* likewise */
@@ -45,8 +46,14 @@ void health_reports_on_heartbeat_sent(struct health_reports *a)
     a->n_waits_sent = a->waits.n;
 }
 
-void health_reports_on_heartbeat_accepted(struct health_reports *a)
+void health_reports_on_heartbeat_accepted(struct health_reports *a,
+                                          const struct BrokerHeartbeatResponse *response)
 {
+    if (response->cut_wait != a->cut_wait && response->cut_wait != CUT_WAIT_NONE)
+        TRACE(a->io, cuts_wait,
+              response->cut_wait == CUT_WAIT_MOST_ACCUSED ? "most brokers seem cut off"
+                                                          : "it has just moved many");
+    a->cut_wait = response->cut_wait;
     end_waits(a, a->n_waits_sent, E_OK);
 }
 
@@ -277,7 +284,8 @@ struct health_summary health_reports_summary(const struct health_reports *a, str
                                    .offline_replicas = offline.v,
                                    .n_offline_replicas = offline.n,
                                    .set_aside = SLICE(set_aside),
-                                   .unreachable_leaders = {copy_leader_ids(a, arena), a->leaders.n}};
+                                   .unreachable_leaders = {copy_leader_ids(a, arena), a->leaders.n},
+                                   .cut_wait = a->cut_wait};
 }
 
 /* ---- beginning and end ---- */

@@ -27,7 +27,8 @@ void health_reports_fill(const struct health_reports *a, struct arena *arena,
  * heartbeat is sent. health_reports_on_heartbeat_accepted() wakes those callers when the controller has
  * accepted that heartbeat. Only one heartbeat may be in progress at a time. */
 void health_reports_on_heartbeat_sent(struct health_reports *a);
-void health_reports_on_heartbeat_accepted(struct health_reports *a);
+void health_reports_on_heartbeat_accepted(struct health_reports *a,
+                                          const struct BrokerHeartbeatResponse *response);
 void health_reports_stop(struct health_reports *a);
 
 /* A copy of this broker's health problems, for the operator's tools. The copy may be passed to another
@@ -42,6 +43,8 @@ struct health_summary {
      * each name. */
     struct slice set_aside;
     struct ids unreachable_leaders;
+    int8_t
+        cut_wait; /* why the controller doesn't act on these yet: enum cut_wait (metadata/broker_health.h) */
 };
 struct health_summary health_reports_summary(const struct health_reports *a, struct arena *arena);
 void health_reports_drop(struct health_reports *a);

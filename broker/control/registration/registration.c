@@ -108,7 +108,7 @@ static void heartbeat_done(struct control_call *c)
     if (call_error(c, r->heartbeat_response.error_code)) {
         log_reports_repeat(r->node->log_reports);
     } else {
-        health_reports_on_heartbeat_accepted(r->node->health);
+        health_reports_on_heartbeat_accepted(r->node->health, &r->heartbeat_response);
         r->node->state_memory.metadata_max = (size_t)r->heartbeat_response.metadata_max_bytes;
     }
     handle_session_event(

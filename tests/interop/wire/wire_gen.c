@@ -120,7 +120,7 @@ static void without_ours(const struct proto_type *t, void *msg)
     if (t == &BrokerHeartbeatResponse_type) {
         struct BrokerHeartbeatResponse *r = msg;
 
-        r->metadata_max_bytes = r->metadata_offset = r->lease_ms = 0;
+        r->metadata_max_bytes = r->metadata_offset = r->lease_ms = r->cut_wait = 0;
     }
     if (t == &InitializeShareGroupStateRequest_type)
         ((struct InitializeShareGroupStateRequest *)msg)->owner = SLICE_NULL;

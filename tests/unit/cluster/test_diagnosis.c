@@ -1,5 +1,6 @@
 #include "broker/monitor/status.h"
 #include "cluster/diagnosis.h"
+#include "metadata/broker_health.h"
 #include "metadata/election/election.h"
 #include "proto/lag_codes.h"
 #include "proto/schema/DescribeLogDirs.h"
@@ -125,6 +126,16 @@ static void directory_hangs(struct world *w)
 static void leader_unreachable(struct world *w)
 {
     w->brokers[1].unreachable_leaders = (struct ids){&w->brokers[0].id, 1};
+}
+static void moves_paused(struct world *w)
+{
+    leader_unreachable(w);
+    w->brokers[1].cut_wait = CUT_WAIT_MOST_ACCUSED;
+}
+static void moves_delayed(struct world *w)
+{
+    leader_unreachable(w);
+    w->brokers[1].cut_wait = CUT_WAIT_BUDGET;
 }
 static void replica_in_repair(struct world *w)
 {
@@ -312,6 +323,8 @@ static const struct {
     {directory_full, VERDICT_CRITICAL, "1 log directory is full: /d of broker 2", "add space"},
     {directory_hangs, VERDICT_CRITICAL, "1 log directory hangs: /d of broker 2", "kernel's log"},
     {leader_unreachable, VERDICT_WARNING, "can't fetch records: broker 2 from broker 1", "network"},
+    {moves_paused, VERDICT_WARNING, "moves no partitions for the reports of broker 2", "overloaded"},
+    {moves_delayed, VERDICT_WARNING, "waits before it acts on the reports of broker 2", "ends by itself"},
     {replica_in_repair, VERDICT_WARNING, "is being repaired or waits for another replica (t-0 on broker 3)",
      "ends by itself"},
     {records_lost, VERDICT_CRITICAL, "offsets 1470-1499 of t-0",

@@ -170,7 +170,7 @@ struct BrokerHeartbeatResponse cluster_beat(struct cluster *c, int32_t id,
     beat->broker_id = id;
     beat->broker_epoch = image_broker(ctl_image(c->w.c), id)->reg.epoch;
     beat->current_metadata_offset = ctl_image(c->w.c)->offset;
-    (void)health_note(c->health, beat);
+    (void)health_note(c->health, beat, c->now_ms);
     cluster_call(c, decide_broker_heartbeat, &in, &resp, 2);
     CHECK_EQ(resp.error_code, 0);
     return resp;
@@ -190,6 +190,7 @@ struct gave_way cluster_give_way(struct cluster *c)
     struct gave_way done = {0};
 
     cluster_call(c, decide_give_way, NULL, &done, 0);
+    health_charge_moves(c->health, done.for_cuts, c->now_ms);
     return done;
 }
 

@@ -12,7 +12,7 @@ struct cluster {
     struct controller *follower;
     struct broker_health *health;
     struct reported_logs *logs;
-    int64_t now_ms;       /* for their ages */
+    int64_t now_ms;       /* for their ages, and for the budget of moves */
     struct image *before; /* the image before the last decision */
     uint8_t incarnations;
     int dirs;             /* log directories of each broker; 1 by default */

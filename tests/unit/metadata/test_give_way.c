@@ -424,14 +424,14 @@ TEST(give_way, only_a_changed_report_is_news)
     struct cluster c;
 
     start(&c, "2");
-    CHECK_EQ(health_note(c.health, &beat), NEWS_NONE); /* another epoch */
+    CHECK_EQ(health_note(c.health, &beat, 0), NEWS_NONE); /* another epoch */
     beat.broker_epoch = image_broker(ctl_image(c.w.c), 1)->reg.epoch;
-    CHECK_EQ(health_note(c.health, &beat), NEWS_OF_CUTS);
+    CHECK_EQ(health_note(c.health, &beat, 0), NEWS_OF_CUTS);
     beat.unreachable_leaders.v++;
-    CHECK_EQ(health_note(c.health, &beat), NEWS_NONE);
+    CHECK_EQ(health_note(c.health, &beat, 0), NEWS_NONE);
     beat.unreachable_leaders.n = 0;
     beat.current_metadata_offset = -1;
-    CHECK_EQ(health_note(c.health, &beat), NEWS_NONE);
+    CHECK_EQ(health_note(c.health, &beat, 0), NEWS_NONE);
     cluster_stop(&c);
 }
 
@@ -446,5 +446,160 @@ TEST(give_way, thousands_of_partitions_give_way)
     report(&c, 4, "F");
     done = cluster_give_way(&c);
     CHECK(done.leaders == 500 && done.isrs == 2000 && done.broker == 4 && done.health == HEALTH_UNWRITABLE);
+    cluster_stop(&c);
+}
+
+/* ---- the budget for moves because of cuts ---- */
+
+enum { MANY = 5000, OF_ONE_BROKER = MANY * 3 / 6, PAID_MS = OF_ONE_BROKER * 10 };
+
+/* Six brokers, each of which has about 2,500 replicas and leads about 830 of them. */
+static void start_six(struct cluster *c)
+{
+    start(c, "2");
+    cluster_join(c, 5, NULL);
+    cluster_join(c, 6, NULL);
+    CHECK_EQ(cluster_create(c, "many", MANY, 3), 0);
+}
+
+/* All brokers that `silent` doesn't name report those that it names, as digits. */
+static void accuse(struct cluster *c, const char *silent)
+{
+    for (int32_t id = 1; id <= 6; id++)
+        report(c, id, strchr(silent, '0' + id) ? "" : silent);
+}
+
+static int count_led_by(struct cluster *c, int32_t broker)
+{
+    int n = 0;
+
+    for (int i = 0; i < MANY; i++)
+        n += cluster_part(c, "many", i)->leader == broker;
+    return n;
+}
+
+static bool moves_nothing(struct cluster *c)
+{
+    const int64_t offset = ctl_image(c->w.c)->offset;
+
+    (void)cluster_give_way(c);
+    return ctl_image(c->w.c)->offset == offset;
+}
+
+/* Broker 4 is cut off, and loses all its leaderships in one decision. It is reachable again 4 s later. */
+static void spend_budget(struct cluster *c)
+{
+    accuse(c, "4");
+    CHECK(cluster_give_way(c).leaders > 800);
+    CHECK_EQ(count_led_by(c, 4), 0);
+    c->now_ms += 4000;
+    accuse(c, "");
+}
+
+/* The first cut-off broker gives way at once. The next one waits 10 ms for each partition that has changed. */
+TEST(give_way, the_next_cut_off_broker_waits_for_the_budget)
+{
+    struct cluster c;
+
+    start_six(&c);
+    spend_budget(&c);
+    c.now_ms = PAID_MS - 1000;
+    accuse(&c, "5");
+    CHECK(moves_nothing(&c));
+    CHECK_EQ(health_cut_wait(c.health, 1), CUT_WAIT_BUDGET);
+    c.now_ms = PAID_MS + 1000;
+    report(&c, 5, "");
+    CHECK_EQ(health_cut_wait(c.health, 1), CUT_WAIT_NONE);
+    CHECK(cluster_give_way(&c).leaders > 0);
+    cluster_stop(&c);
+}
+
+/* While cuts wait for the budget, a full disk and a fenced broker lose their leaderships, and the accused broker isn't preferred for them. */
+TEST(give_way, other_faults_do_not_wait_for_the_budget)
+{
+    struct cluster c;
+
+    start_six(&c);
+    spend_budget(&c);
+    accuse(&c, "2");
+    report(&c, 1, "F2");
+    CHECK_STR(give_way(&c), "1 2 3/2 3 L3 E1");
+    CHECK(cluster_fence(&c, 6));
+    CHECK_EQ(count_led_by(&c, 6), 0);
+    CHECK_EQ(health_cut_wait(c.health, 1), CUT_WAIT_BUDGET);
+    cluster_stop(&c);
+}
+
+/* A late report about the broker that is blamed already doesn't wait. A report about the broker that reported first does. */
+TEST(give_way, late_reports_of_the_same_fault_do_not_wait)
+{
+    struct cluster c;
+
+    start_six(&c);
+    report(&c, 1, "4");
+    report(&c, 2, "4");
+    (void)cluster_give_way(&c);
+    c.now_ms += 4000;
+    accuse(&c, "4");
+    (void)cluster_give_way(&c);
+    CHECK_EQ(count_led_by(&c, 4), 0);
+    accuse(&c, "41");
+    CHECK(moves_nothing(&c));
+    cluster_stop(&c);
+}
+
+/* Two brokers that are cut off by the same fault, such as those of one zone, give way together. */
+TEST(give_way, brokers_that_are_cut_off_together_give_way_together)
+{
+    struct cluster c;
+
+    start_six(&c);
+    accuse(&c, "4");
+    (void)cluster_give_way(&c);
+    c.now_ms += 2000;
+    accuse(&c, "45");
+    CHECK_EQ(health_cut_wait(c.health, 1), CUT_WAIT_NONE);
+    CHECK(cluster_give_way(&c).leaders > 0);
+    cluster_stop(&c);
+}
+
+static const struct {
+    const char *reports[6];
+    bool is_paused;
+} ACCUSATIONS[] = {
+    {{"23456", "13456", "12456", "12356", "12346", "12345"}, true}, /* all accuse all */
+    {{"2", "3", "4", "1", "12", "34"}, true},                       /* four are blamed */
+    {{"23456", "1", "1", "1", "1", "1"}, false},                    /* one broker is cut off */
+    {{"3456", "3456", "12", "12", "12", "12"}, false},              /* one zone is cut off */
+    {{"34", "34", "12", "12", "", ""}, false},                      /* the link between two zones is cut */
+};
+
+/* Nothing moves while most brokers are accused. A fault of one broker, one zone or one link doesn't count as that. */
+TEST_EACH(give_way, moves_pause_while_most_brokers_are_accused, ACCUSATIONS)
+{
+    struct cluster c;
+
+    start_six(&c);
+    for (int i = 0; i < 6; i++)
+        report(&c, i + 1, row->reports[i]);
+    CHECK_EQ(moves_nothing(&c), row->is_paused);
+    CHECK_EQ(health_cut_wait(c.health, 1), row->is_paused ? CUT_WAIT_MOST_ACCUSED : CUT_WAIT_NONE);
+    cluster_stop(&c);
+}
+
+/* When a fault of all brokers ends, the reports that are withdrawn last move nothing. Those that stay for 10 s do. */
+TEST(give_way, the_pause_outlasts_the_accusations)
+{
+    struct cluster c;
+
+    start_six(&c);
+    for (int i = 0; i < 6; i++)
+        report(&c, i + 1, ACCUSATIONS[0].reports[i]);
+    c.now_ms += 60000;
+    accuse(&c, "4");
+    CHECK(moves_nothing(&c));
+    c.now_ms += 10000;
+    accuse(&c, "4");
+    CHECK(cluster_give_way(&c).leaders > 800);
     cluster_stop(&c);
 }

@@ -1,5 +1,8 @@
 /* Three whole nodes, of which one is unhealthy: clients are served again soon. tests/unit/metadata/test_give_way.c tests the rules. */
 #include "broker/node/reports.h"
+#include "metadata/broker_health.h"
+#include "proto/schema/CreateTopics.h"
+#include "proto/schema/NodeStatus.h"
 #include "proto/schema/Produce.h"
 #include "tests/sim/bottlenecks.h"
 #include "tests/unit/broker/support/replicated_topic.h"
@@ -263,6 +266,103 @@ TEST(sick_node, a_follower_that_is_cut_off_does_not_unseat_the_leader)
     sim_heal(w.nodes.sim);
     CHECK(sim_run(w.nodes.sim, is_sick_node_in_isr, &w, 30 * NS_PER_S));
     CHECK_EQ(partition(&w)->leader_epoch, 0);
+    three_nodes_drop(&w.nodes);
+}
+
+/* ---- slow is not cut off ---- */
+
+/* Each node follows both others on several loops. No node is fenced for a pause. */
+static void world_init_busy(struct world *w)
+{
+    static const char *const settings[] = {"broker.session.timeout.ms=60000", "num.serving.threads=4"};
+    struct CreateTopicsRequest_CreatableTopic topic = {
+        .name = SLICE("t"), .num_partitions = 24, .replication_factor = N};
+    struct CreateTopicsRequest *in;
+
+    *w = (struct world){0};
+    three_nodes_init_with(&w->nodes, 1, settings, 2);
+    in = wire_in(&w->nodes.requests[0], API_CreateTopics);
+    in->topics.v = &topic;
+    in->topics.n = 1;
+    (void)three_nodes_request(&w->nodes, 0, in);
+    three_nodes_run(&w->nodes, 2000);
+    w->witness = three_nodes_leader(&w->nodes);
+    w->sick = (w->witness + 1) % N;
+}
+
+struct dialled {
+    int from, to;
+    uint64_t newest; /* connection */
+    int n;
+};
+
+static void count_connections(void *arg, uint64_t conn, int from, int to, uint16_t port, bool dialler,
+                              struct slice bytes)
+{
+    struct dialled *d = arg;
+
+    if (dialler && from == d->from && to == d->to && port == WEIR_NODE_PORT && conn > d->newest) {
+        d->newest = conn;
+        d->n++;
+    }
+}
+
+/* A follower opens one connection to probe a silent leader, however many of its loops wait for that leader. */
+TEST(sick_node, a_broker_probes_a_silent_leader_once)
+{
+    struct world w;
+    struct dialled dialled;
+
+    world_init_busy(&w);
+    dialled = (struct dialled){.from = w.witness + 1, .to = w.sick + 1};
+    sim_tap_set(w.nodes.sim, count_connections, &dialled);
+    three_nodes_run(&w.nodes, 1000);
+    dialled.n = 0;
+    sim_pause(w.nodes.sim, w.sick + 1, true);
+    three_nodes_run(&w.nodes, 1900);
+    CHECK_EQ(dialled.n, 1);
+    sim_tap_set(w.nodes.sim, NULL, NULL);
+    sim_pause(w.nodes.sim, w.sick + 1, false);
+    three_nodes_drop(&w.nodes);
+}
+
+/* A follower that itself runs only now and then reports no leader as unreachable, until it has been awake for the whole wait. */
+TEST(sick_node, a_starved_follower_accuses_nobody)
+{
+    struct world w;
+
+    world_init_busy(&w);
+    sim_partition_port(w.nodes.sim, w.sick + 1, N, WEIR_NODE_PORT);
+    for (int i = 0; i < 10; i++) {
+        sim_pause(w.nodes.sim, w.sick + 1, true);
+        three_nodes_run(&w.nodes, 1100);
+        sim_pause(w.nodes.sim, w.sick + 1, false);
+        three_nodes_run(&w.nodes, 50);
+    }
+    CHECK_EQ(three_nodes_log_count(&w.nodes, w.sick, TR_leader_unreachable), 0);
+    three_nodes_run(&w.nodes, 4000);
+    CHECK(three_nodes_log_count(&w.nodes, w.sick, TR_leader_unreachable) > 0);
+    three_nodes_drop(&w.nodes);
+}
+
+/* If no broker can fetch from any other, the controller moves nothing, and a broker's status says why. */
+TEST(sick_node, nothing_moves_if_all_brokers_seem_cut_off)
+{
+    struct world w;
+    struct NodeStatusRequest *in;
+    const struct NodeStatusResponse *status;
+
+    world_init_busy(&w);
+    for (int id = 1; id <= N; id++)
+        sim_partition_port(w.nodes.sim, id, N, WEIR_NODE_PORT);
+    three_nodes_run(&w.nodes, 15000);
+    CHECK_EQ(count_log_lines(&w, TR_replicas_gave_way), 0);
+    CHECK_EQ(count_log_lines(&w, TR_cuts_wait), N);
+    in = wire_in(&w.nodes.requests[0], API_NodeStatus);
+    in->node_id = 1;
+    in->brief = true;
+    status = three_nodes_request(&w.nodes, 0, in);
+    CHECK_EQ(status->cut_wait, CUT_WAIT_MOST_ACCUSED);
     three_nodes_drop(&w.nodes);
 }
 

@@ -126,6 +126,7 @@ static void call_send(struct msg *msg)
     if (call->version_min > sent->version_min)
         sent->version_min = call->version_min;
     sent->timeout_ns = call->timeout_ms * NS_PER_MS;
+    sent->is_patient = call->is_patient;
     sent->response_more = call->response_more;
     sent->records_max = call->records_max;
     sent->only_to_weir = call->only_to_weir;

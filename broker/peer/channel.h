@@ -86,6 +86,9 @@ struct node_call {
     const void *in;
     struct arena *arena;
     int64_t timeout_ms; /* 0 for the channel's timeout */
+    /* If true, only silence counts towards the timeout (client_call.is_patient). Set this for a call that is
+     * repeated until it succeeds, and whose timeout is only some seconds. */
+    bool is_patient;
     /* Bytes by which the response may exceed the usual size limit (net/client/client.h). */
     size_t response_more, records_max;
     /* An optional buffer that receives the response's raw bytes in place of the arena. The buffer is used on

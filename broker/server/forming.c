@@ -283,6 +283,7 @@ static void query_machine(struct identity_query *a)
     arena_reset(&a->arena);
     a->call = (struct node_call){.to = to_address(a->name),
                                  .api_key = API_NodeIdentity,
+                                 .is_patient = true,
                                  .in = &a->in,
                                  .arena = &a->arena,
                                  .done = on_response};

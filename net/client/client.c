@@ -27,6 +27,22 @@ static void timer_set_no_later(struct client *c, int64_t due)
     timer_set(c->o.net, &c->timer, due);
 }
 
+static int64_t call_timeout_ns(const struct client_call *call)
+{
+    return call->timeout_ns ? call->timeout_ns : call->client->o.timeout_ns;
+}
+
+/* Moves the deadline of a patient call to one timeout after the node's last sign of life. The call still ends, because the setup of a
+ * connection and the responses before the call's own have limited sizes. */
+static void extend_deadline(struct client_call *call)
+{
+    const bool is_patient = call->is_patient || call->records_max > 0;
+    const bool has_connection = call->stage == CALL_WAITING || call->stage == CALL_SENT;
+
+    if (is_patient && has_connection && call->peer->heard_at + call_timeout_ns(call) > call->deadline)
+        call->deadline = call->peer->heard_at + call_timeout_ns(call);
+}
+
 static void call_expire(struct client_call *call)
 {
     struct peer *p = call->peer;
@@ -62,6 +78,7 @@ static void on_timer(struct timer *timer)
 
         list_remove(&call->all);
         list_add(&seen, &call->all);
+        extend_deadline(call);
         if (call->deadline <= now)
             call_expire(call);
         else if (call->deadline < next)
@@ -369,20 +386,13 @@ static void schedule_client_work(struct client *c)
     loop_post(c->o.net, &c->work, route_new_calls_or_close);
 }
 
-void call_start_timeout(struct client_call *call)
-{
-    const struct client_options *o = &call->client->o;
-
-    call->deadline = loop_now(o->net) + (call->timeout_ns ? call->timeout_ns : o->timeout_ns);
-}
-
 void client_send(struct client *c, struct client_call *call)
 {
     ASSERT(call->done);
     call->client = c;
     call->stage = CALL_FRESH;
     call->connect_error = NULL;
-    call_start_timeout(call);
+    call->deadline = loop_now(c->o.net) + call_timeout_ns(call);
     bytes_init(&call->frame, c->heap);
     list_add(&c->fresh, &call->link);
     list_add(&c->all, &call->all);

@@ -350,25 +350,14 @@ static struct slice get_receive_buffer(struct sock *s)
     return slice_of(p->client->scratch, sizeof(p->client->scratch));
 }
 
-/* Records may take longer than the timeout on a slow link, and would take as long in each further try. So for a call that gets records, the
- * timeout limits only the pauses in the response. */
-static void extend_deadline(struct peer *p)
-{
-    struct client_call *call = list_first(&p->pending, struct client_call, link);
-
-    if (call && call->records_max > 0)
-        call_start_timeout(call);
-}
-
 static void on_bytes_received(struct sock *s, size_t len)
 {
     struct peer *p = container_of(s, struct peer, stream.sock);
     struct slice in = slice_of(get_receive_buffer(s).p, len);
 
-    if (p->state == PEER_READY) {
+    p->heard_at = loop_now(p->client->o.net);
+    if (p->state == PEER_READY)
         p->received += len;
-        extend_deadline(p);
-    }
     while (in.len && peer_is_open(p)) {
         size_t n;
 
@@ -400,6 +389,7 @@ static void on_socket_open(struct sock *s)
         return;
     timer_stop(&p->setup);
     p->silent = 0;
+    p->heard_at = loop_now(p->client->o.net);
     peer_request_versions(p, is_named_node(p) ? API_VERSIONS_WITH_IDS : API_VERSIONS_PLAIN);
 }
 

@@ -101,6 +101,7 @@ struct peer {
     size_t read;
     size_t skip;       /* the remaining bytes of a response that is being discarded */
     uint64_t received; /* the bytes of all responses, for client_bytes_received() */
+    int64_t heard_at;  /* when the connection last opened or received bytes */
 };
 
 /* The state of the search for a bootstrap server. The servers "race": the client connects to several, and
@@ -191,7 +192,6 @@ void local_send(struct client *c, struct client_call *call);
 void local_abandon(struct client_call *call);
 
 size_t call_response_max(const struct client_call *call, size_t request_bytes);
-void call_start_timeout(struct client_call *call); /* also starts it anew */
 void call_end(struct client_call *call, enum err err);
 void calls_fail(struct list *calls, enum err why, const struct connect_error *error);
 /* Tells the client that one of its connections has closed, because client_close() finishes only when all

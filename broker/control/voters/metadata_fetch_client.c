@@ -59,6 +59,7 @@ struct log_fetch {
     struct node_call call;
     struct arena arena;
     struct quorum_fetched result;
+    int64_t sent_at;
     bool awaits_commit; /* the response has only batches that haven't committed */
 };
 
@@ -92,8 +93,8 @@ struct metadata_fetch_client {
     int at;                 /* index of the voter that was asked last */
     int logged;             /* the voter last named in a log line; -1: none */
     int32_t leader;         /* as the last response said; -1: none */
-    int64_t timeouts;       /* since the last good response */
-    int64_t failing_since;  /* the first failure since then; 0: none */
+    int64_t timeouts;       /* since the last good response that the short timeout would have allowed */
+    int64_t failing_since;  /* the first failure since the last good response; 0: none */
     struct backoff backoff; /* when all voters are skipped */
     struct backoff repeat;  /* before the same voter is asked again (rules 5 and 6) */
     /* when the current voter began to report no leader; 0: it knows one, or sent records */
@@ -268,6 +269,16 @@ static void on_repeat(struct timer *timer)
     fetch_send(container_of(timer, struct metadata_fetch_client, repeat.timer));
 }
 
+/* Returns true if the short timeout would do for the next fetch, judging by the response that has just arrived. A response with records
+ * may have come at once, and the next one may come only after the voter's wait. */
+static bool was_response_quick(const struct metadata_fetch_client *f)
+{
+    const struct log_fetch *q = &f->log_fetch;
+    const int64_t took_ms = (loop_now(f->net) - q->sent_at) / NS_PER_MS;
+
+    return took_ms + (q->result.batches.len > 0 ? METADATA_FETCH_WAIT_MS : 0) < METADATA_FETCH_CALL_MS;
+}
+
 /* Each of weir's voters serves fetches, so the timeout is short. Of Kafka's only the leader does, so it gets more time. So does a voter
  * whose program is still unknown after a failure, and any voter after two timeouts in a row: they may all be far away. */
 static int64_t fetch_timeout_ms(const struct metadata_fetch_client *f, const struct source *s)
@@ -292,6 +303,7 @@ static void fetch_send(struct metadata_fetch_client *f)
         return;
     }
     f->at = at;
+    q->sent_at = loop_now(f->net);
     arena_reset(&q->arena);
     q->call = (struct node_call){.to = to_source(&q->arena, &f->sources[at]),
                                  .api_key = API_Fetch,
@@ -434,7 +446,9 @@ static void fetch_done(struct node_call *call)
         return;
     }
     backoff_reset(&f->backoff);
-    f->timeouts = f->failing_since = 0;
+    f->failing_since = 0;
+    if (was_response_quick(f))
+        f->timeouts = 0;
     if (f->logged != f->at)
         TRACE(f->node->io, metadata_fetch_from, f->sources[f->at].at);
     f->logged = f->at;

@@ -278,6 +278,7 @@ static void search_send(struct timer *timer)
     raft_hello_fill(l, -1, &q->hello);
     q->call = (struct node_call){.to = to_address(address),
                                  .api_key = API_RaftHello,
+                                 .is_patient = true,
                                  .in = &q->hello,
                                  .arena = &q->arena,
                                  .done = search_done};

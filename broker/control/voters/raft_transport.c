@@ -229,6 +229,7 @@ static void hello_send(struct transport_peer *p, void (*done)(struct node_call *
     raft_hello_fill(p->transport, p->node, &p->hello);
     p->call = (struct node_call){.to = to_node(p->node),
                                  .api_key = API_RaftHello,
+                                 .is_patient = true,
                                  .only_to_weir = true,
                                  .in = &p->hello,
                                  .arena = &p->arena,
@@ -399,6 +400,7 @@ static void send_on_net_loop(struct msg *msg)
     s->in.message = slice_of(s->bytes, s->len);
     s->call = (struct node_call){.to = to_node(s->peer->node),
                                  .api_key = API_Raft,
+                                 .is_patient = true,
                                  .in = &s->in,
                                  .arena = &s->arena,
                                  .done = on_raft_response};

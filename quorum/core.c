@@ -26,9 +26,7 @@
  * 13. A timeout alone ends no election. A candidate whose timeout has passed asks for pre-votes, and still counts the votes of its epoch.
  *     It begins the next epoch only when a majority has granted the pre-vote. A voter responds in order, so by then the votes of that
  *     majority have arrived, however slow its disks are. The library would begin the next epoch at once, again and again.
- * 14. A server ignores pre-votes for one election timeout after it has voted for another server. Otherwise a fast voter, which has waited
- *     for a slow voter's disk, would depose the winner with the help of that slow voter.
- * 15. From the second election in a row that yields no commit, each election doubles the timeout. On a slow link, candidates would
+ * 14. From the second election in a row that yields no commit, each election doubles the timeout. On a slow link, candidates would
  *     otherwise always split the votes, and a winner would step down before the first response. Without a majority no election begins
  *     (rule 13), so a network partition doesn't raise the timeout.
  *
@@ -44,7 +42,10 @@
 enum {
     IN_FLIGHT_MAX = 1 << 20, /* entries sent to a follower without a response */
     INSTALL_ELECTIONS = 4,   /* election timeouts after which a leader offers its snapshot again */
-    DOUBLINGS_MAX = 3        /* of the election timeout: from 400 ms to 3.2 s, with the default settings */
+    DOUBLINGS_MAX =
+        3, /* of a timeout after failed attempts; for elections, from 400 ms to 3.2 s by default */
+    CATCH_UP_MS = 5000,  /* a new voter's time for one round of copying, in the first attempt */
+    CATCH_UP_ROUNDS = 10 /* its rounds to reach the end of a growing log, in the first attempt */
 };
 
 /* ---- memory: the library has one allocator for the whole process, so this server's heap is set before each call ---- */
@@ -303,6 +304,24 @@ static bool prepare_submit_batch_call(struct core *c, struct call *call, struct 
                                                .batch = heap_copy(c->heap, batch)});
 }
 
+/* Call this before the configuration changes. A new voter with a slow disk needs many seconds to reopen its files, and would be dropped
+ * again and again. So each time that one was too late, the next gets twice as long, until one has caught up. */
+static void adapt_catch_up_limits(struct core *c)
+{
+    for (int i = 0; i < c->voters.now.n; i++) {
+        const struct voter *v = &c->voters.now.v[i];
+
+        if (v->role == VOTER_VOTES)
+            continue;
+        if (core_catch_up_status(c, v->server_id) != RAFT_CATCH_UP_ABORTED)
+            c->late_voters = 0;
+        else if (c->late_voters < DOUBLINGS_MAX)
+            c->late_voters++;
+    }
+    raft_set_max_catch_up_round_duration(&c->raft, (unsigned)CATCH_UP_MS << c->late_voters);
+    raft_set_max_catch_up_rounds(&c->raft, (unsigned)CATCH_UP_ROUNDS << c->late_voters);
+}
+
 /* Fills `call` so that the Raft library appends a new set of voters. Always returns true: there is a call to make. */
 static bool prepare_submit_voters_call(struct core *c, struct call *call, const struct voters *next)
 {
@@ -310,6 +329,7 @@ static bool prepare_submit_voters_call(struct core *c, struct call *call, const 
 
     ASSERT(core_may_configure(c));
     ASSERT(voters_index_by_server(next, c->server_id) >= 0); /* rule 6c */
+    adapt_catch_up_limits(c);
     return prepare_submit_call(c, call, &e);
 }
 
@@ -413,18 +433,7 @@ static bool count_pre_vote(struct core *c, int32_t server)
     return granted > voters_count_voting(voters) / 2;
 }
 
-/* Rule 14. */
-static bool is_pre_vote_too_early(const struct core *c, const struct raft_message *m)
-{
-    const struct core_election *e = &c->election;
-    const bool awaits_winner = e->votes > 0 && core_voted(c) != 0 && core_voted(c) != c->server_id;
-
-    if (m->type != RAFT_REQUEST_VOTE || !m->request_vote.pre_vote)
-        return false;
-    return awaits_winner && c->now.ms < e->voted_ms + e->timeout_ms;
-}
-
-/* Keeps c->election up to date after a step of the library, and sets the election timeout (rule 15). */
+/* Keeps c->election up to date after a step of the library, and sets the election timeout (rule 14). */
 static void track_election(struct core *c, const struct core_effects *fx)
 {
     struct core_election *e = &c->election;
@@ -519,8 +528,6 @@ static bool prepare_receive_call(struct core *c, struct call *call, bool first)
     }
     if (m->type == RAFT_APPEND_ENTRIES_RESULT)
         return first && accept_append_result(c, m, &m->append_entries_result);
-    if (is_pre_vote_too_early(c, m))
-        return false;
     if (first && grants_own_pre_vote(c, m)) { /* after its timeout, the library begins the next epoch */
         call->event.type = RAFT_TIMEOUT;
         return count_pre_vote(c, (int32_t)m->server_id);

@@ -94,7 +94,7 @@ struct core_effects {
     unsigned n_messages;
 };
 
-/* What a server knows of the elections since the last one that succeeded (rules 13 to 15 of core.c). */
+/* What a server knows of the elections since the last one that succeeded (rules 13 and 14 of core.c). */
 struct core_election {
     int32_t base_ms;    /* the election timeout of the settings */
     int32_t timeout_ms; /* the election timeout that the raft library has now */
@@ -131,6 +131,7 @@ struct core {
     int32_t led;
     uint64_t barrier;
     struct core_election election;
+    int late_voters; /* how often in a row this leader has dropped a new voter that didn't catch up in time */
     const struct core_event *event;
     struct core_now now;
     unsigned at; /* the next of the event's entries to pass to the library */

@@ -43,6 +43,7 @@ struct quorum {
     enum err effect_err;        /* an effect could not be carried out: no more messages are sent */
     const char *effect_what;
     int64_t storing_ns; /* how long the control loop has waited for votes to be stored, in total */
+    int64_t ignores_pre_votes_until_ns;
     struct timer core_timer, ticker, commit_timer;
     struct msg later, gone;
     bool later_posted;
@@ -179,7 +180,8 @@ static struct core_now read_core_clock(const struct quorum *q)
     return (struct core_now){(io_clock(q->env.io) - q->storing_ns) / NS_PER_MS, io_wall_ms(q->env.io)};
 }
 
-/* Blocks until the epoch and the vote are on disk. */
+/* Blocks until the epoch and the vote are on disk. If that takes long, the voters with fast disks time out meanwhile, and ask for pre-votes.
+ * If this node granted those, they would all stand at once, and depose the winner. So it ignores pre-votes for a moment afterwards. */
 static void store_vote(struct quorum *q, bool has_changed)
 {
     const int64_t began = io_clock(q->env.io);
@@ -192,7 +194,12 @@ static void store_vote(struct quorum *q, bool has_changed)
         q->effect_err = storage_close_epoch_to_kafka(&q->storage);
         q->effect_what = "writing " KAFKA_STATE_FILE;
     }
-    q->storing_ns += io_clock(q->env.io) - began;
+    const int64_t ended = io_clock(q->env.io), took_ns = ended - began;
+    const int64_t most_ns = q->env.settings.election_ms * NS_PER_MS / 2;
+
+    q->storing_ns += took_ns;
+    if (has_changed)
+        q->ignores_pre_votes_until_ns = ended + (took_ns < most_ns ? took_ns : most_ns);
 }
 
 static void apply_effects(struct quorum *q, const struct core_effects *fx)
@@ -512,6 +519,8 @@ static void handle_message(struct quorum *q, int32_t node, struct received *in)
         handle_core_event(q, &event);
         break;
     case QUORUM__MESSAGE__KIND_VOTE:
+        if (m->vote->pre_vote && io_clock(q->env.io) < q->ignores_pre_votes_until_ns)
+            break;
         handle_core_event(q, &event);
         if (q->phase == RUNNING && peers_should_replace_candidate(&q->peers, &in->raft.request_vote)) {
             TRACE(q->env.io, candidate_lags);

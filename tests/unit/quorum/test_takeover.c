@@ -327,6 +327,24 @@ TEST_EACH(takeover, a_late_voter_restores_the_majority, quorums)
     vworld_drop(&w);
 }
 
+/* A takeover ends while every sync takes 500 ms. */
+TEST(takeover, a_takeover_ends_on_slow_disks)
+{
+    struct vworld w;
+
+    start_three(&w, true);
+    kill_all(&w);
+    for (int i = 1; i <= 3; i++)
+        take_over(&w, i);
+    for (int i = 1; i <= 3; i++)
+        sim_disk_speed(w.sim, i, &(struct sim_range){500 * NS_PER_MS, 500 * NS_PER_MS});
+    vworld_run(&w, 60 * NS_PER_S);
+    check_quorum_works(&w);
+    for (int i = 1; i <= 3; i++)
+        sim_disk_speed(w.sim, i, NULL);
+    vworld_drop(&w);
+}
+
 /* A voter closes its files to join a takeover. It survives that while it is watching a nearly full disk. */
 TEST(takeover, a_voter_with_a_nearly_full_disk_takes_part)
 {

@@ -1,4 +1,5 @@
 /* Whole nodes elect a controller, keep it, and accept writes, while their disks or their links stay slow. */
+#include "base/trace.h"
 #include "broker/control/controller/control.h"
 #include "tests/check.h"
 #include "tests/sim/clients/caller.h"
@@ -97,12 +98,17 @@ static bool are_all_ready(void *arg)
     return true;
 }
 
-/* Starts the nodes, and writes to a new topic. */
-static void cluster_form(struct cluster *t)
+static void cluster_start(struct cluster *t)
 {
     for (int i = 1; i <= t->n; i++)
         weir_node_start(t->nodes[i]);
     CHECK(sim_run(t->sim, are_all_ready, t, 90 * NS_PER_S));
+}
+
+/* Starts the nodes, and writes to a new topic. */
+static void cluster_form(struct cluster *t)
+{
+    cluster_start(t);
     CHECK(run_step(t, create_topic, 30000));
     CHECK(run_step(t, write_to_all_partitions, 30000));
 }
@@ -135,6 +141,11 @@ static int controller(const struct cluster *t)
 static bool has_controller(void *arg)
 {
     return controller(arg) > 0;
+}
+
+static int64_t log_count(const struct cluster *t, int i, enum trace_id id)
+{
+    return (int64_t)trace_count(io_trace(t->nodes[i]->io), id);
 }
 
 static void crash(struct cluster *t, int i, enum sim_crash how)
@@ -231,7 +242,65 @@ TEST(slow_voters, a_controller_with_a_slow_disk_stays)
     cluster_drop(&t);
 }
 
+static bool do_all_vote(void *arg)
+{
+    const struct cluster *t = arg;
+    const struct quorum_view v = controller(t) ? view_of(t, controller(t)) : (struct quorum_view){0};
+    int voting = 0;
+
+    for (int i = 0; i < v.n_voters; i++) {
+        const struct quorum_view own = view_of(t, v.voters[i]);
+
+        voting += v.progress[i].votes && own.leader > 0 && !own.observes;
+    }
+    return voting == t->voters;
+}
+
+static const int slow_syncs_ms[] = {500, 1000};
+
+/* A voter with a new disk gets its vote back, although its disk needs longer than the first attempt lasts. */
+TEST_EACH(slow_voters, a_new_voter_with_a_slow_disk_is_added, slow_syncs_ms)
+{
+    struct cluster t;
+
+    cluster_init(&t, 7, 3, 3);
+    cluster_form(&t);
+    const int replaced = controller(&t) % 3 + 1;
+
+    weir_node_crash(t.nodes[replaced], SIM_PROCESS);
+    weir_node_new_disk(t.nodes[replaced]);
+    for (int i = 1; i <= t.n; i++)
+        set_sync_ms(&t, i, *row);
+    weir_node_start(t.nodes[replaced]);
+    CHECK(sim_run(t.sim, do_all_vote, &t, 60 * NS_PER_S));
+    CHECK(log_count(&t, controller(&t), TR_voter_late) <= 2);
+    cluster_drop(&t);
+}
+
 /* ---- slow links ---- */
+
+/* A cluster forms, and keeps its controller and its brokers, although a round trip takes a second. Setting up a connection then takes longer
+ * than the timeouts of the requests between nodes. */
+TEST(slow_voters, a_cluster_forms_on_slow_links)
+{
+    struct cluster t;
+
+    cluster_init(&t, 8, 3, 4);
+    set_latency_ms(&t, 500);
+    cluster_start(&t);
+    (void)sim_run(t.sim, NULL, NULL, 10 * NS_PER_S);
+    const int first = controller(&t);
+
+    CHECK(first > 0);
+    const int64_t fenced = log_count(&t, first, TR_broker_fenced);
+    const int64_t fetch_sources = log_count(&t, 4, TR_metadata_fetch_from);
+
+    (void)sim_run(t.sim, NULL, NULL, 20 * NS_PER_S);
+    CHECK_EQ(controller(&t), first);
+    CHECK_EQ(log_count(&t, first, TR_broker_fenced), fenced);
+    CHECK_EQ(log_count(&t, 4, TR_metadata_fetch_from), fetch_sources);
+    cluster_drop(&t);
+}
 
 /* A controller is elected although a round trip takes three election timeouts. */
 TEST_EACH(slow_voters, an_election_ends_on_slow_links, deaths)

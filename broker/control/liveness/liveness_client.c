@@ -131,6 +131,7 @@ static void send_heartbeat_if_needed(struct voter_connection *at)
     h->in.heartbeat_interval_ms = p->interval_ms;
     h->call = (struct node_call){.to = to_node(at->node),
                                  .api_key = API_BrokerHeartbeat,
+                                 .is_patient = true,
                                  .only_to_weir = true,
                                  .in = &h->in,
                                  .arena = &h->arena,

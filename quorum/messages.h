@@ -9,8 +9,8 @@
 enum {
     /* The most bytes of entries in one append message. A longer append of the raft library is split into
      * several messages. Each message and its response show that the other voter is alive, so a message should
-     * pass a full link well within an election timeout: at 1 MB/s, this size takes 66 ms. */
-    APPEND_BYTES_MAX = 1 << 16,
+     * pass a full link well within an election timeout: at 1 MB/s, this size takes 131 ms. */
+    APPEND_BYTES_MAX = 1 << 17,
     APPEND_ENTRIES_MAX = 1024,
     MESSAGE_OVERHEAD_MAX = 256 << 10 /* a decoded message may take this much more memory than its bytes */
 };

@@ -264,13 +264,22 @@ static void add_authorized_operations(struct request *r)
                                                  : 0;
 }
 
+static bool is_weir_command(const struct request *r)
+{
+    const struct client_software client = request_software(r);
+
+    return strcmp(client.name, "weir") == 0;
+}
+
 static void describe_controllers(struct msg *call)
 {
     const struct control_query *q = container_of(call, struct control_query, call);
     struct request *r = q->request;
     struct DescribeClusterResponse *out = r->out;
 
-    out->controller_id = q->view.leader;
+    /* A controller knows no leader for a moment in each election, and when it becomes a voter or an observer. If Kafka's admin
+     * client hears -1, it doesn't ask again before its timeout. If a former leader refuses its request, it does. */
+    out->controller_id = is_weir_command(r) ? q->view.leader : q->recent_leader;
     out->cluster_id = SLICE(r->net->node->cluster_id);
     if (r->version >= 1)
         out->endpoint_type = ENDPOINT_CONTROLLER;
@@ -290,9 +299,8 @@ static void set_describe_error(struct request *r, enum err err)
 static bool lacks_controller_registrations(const struct request *r)
 {
     const int16_t level = image_feature(r->net->image, FEATURE_METADATA);
-    const struct client_software client = request_software(r);
 
-    return level > 0 && level < METADATA_VERSION_CONTROLLERS && strcmp(client.name, "weir") != 0;
+    return level > 0 && level < METADATA_VERSION_CONTROLLERS && !is_weir_command(r);
 }
 
 static void add_registry_url(struct request *r)

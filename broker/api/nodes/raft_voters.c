@@ -3,6 +3,7 @@
  * The first two change the voters. Brokers forward them to the active controller, which passes them to the
  * quorum. If the active controller itself is removed, it hands over leadership, and the request goes to the next
  * leader. On the controller listener, a node that isn't the leader returns NOT_LEADER_OR_FOLLOWER, as in Kafka.
+ * A leader that hands over returns that error only once it knows its successor, so that the client finds the successor.
  *
  *     handler ─► control_start_call ─► active controller: checks ─► quorum_change ─► response
  *                                      AddRaftVoter first checks the new voter's identity (voters/raft_handshake.c)
@@ -14,7 +15,6 @@
  * the quorum doesn't know them. */
 #include "base/check.h"
 #include "base/text/text.h"
-#include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"
 #include "broker/control/voters/raft_transport.h"
@@ -241,6 +241,7 @@ static void remove_voter_on_leader(struct control_call *call)
     struct voter_call *v = container_of(call, struct voter_call, call);
     const struct RemoveRaftVoterRequest *in = call->in;
 
+    call->awaits_successor = in->voter_id == call->node->id;
     if (is_valid_voter_key(in->voter_id, &in->voter_directory_id))
         (void)start_voter_change(call, QUORUM_REMOVE, in->voter_id, &in->voter_directory_id, true);
     else
@@ -288,35 +289,11 @@ static void forward_change(struct request *r, struct slice cluster_id, int32_t t
     control_start_call(&v->call);
 }
 
-static bool another_broker_is_alive(struct request *r)
-{
-    struct cluster_view cluster;
-    bool found = false;
-
-    cluster_view_init(&cluster, r);
-    for (int i = 0; i < cluster.n; i++)
-        found |= cluster.v[i].id != r->net->node->id && node_alive(&cluster.v[i]);
-    return found;
-}
-
-/* A node restarts when it becomes a voter or stops being one, so it couldn't deliver the response. If another broker is alive, this
- * makes the client retry there, and returns true. */
-static bool redirect_client(struct request *r, int32_t voter)
-{
-    if (voter != r->net->node->id || r->listener->controller || !another_broker_is_alive(r))
-        return false;
-    r->abandoned = true;
-    request_respond(r);
-    return true;
-}
-
 void add_raft_voter(struct request *r)
 {
     const struct AddRaftVoterRequest *in = r->in;
     struct AddRaftVoterResponse *out = r->out;
 
-    if (in->ack_when_committed && redirect_client(r, in->voter_id))
-        return;
     forward_change(r, in->cluster_id, in->timeout_ms, decide_add_voter, add_voter_on_leader, &out->error_code,
                    &out->error_message);
 }
@@ -326,8 +303,6 @@ void remove_raft_voter(struct request *r)
     const struct RemoveRaftVoterRequest *in = r->in;
     struct RemoveRaftVoterResponse *out = r->out;
 
-    if (redirect_client(r, in->voter_id))
-        return;
     forward_change(r, in->cluster_id, 0, decide_remove_voter, remove_voter_on_leader, &out->error_code,
                    &out->error_message);
 }

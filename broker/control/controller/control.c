@@ -141,8 +141,10 @@ struct control *control_start(struct node *node, const struct control_settings *
     c->loop = settings->loop;
     c->settings = *settings;
     c->ops = *ops;
+    c->last_leader = -1;
     list_init(&c->decided);
     list_init(&c->held);
+    list_init(&c->awaiting_successor);
     decision_events_init(&c->events, node);
     list_init(&c->waiting_for_image);
     for (int i = 0; i < CTL_FLIGHT_MAX; i++)
@@ -281,6 +283,7 @@ void control_end_calls(struct control *c, struct msg *call)
     liveness_client_stop(c->liveness, call_group_add(g, NULL));
     observers_stop(c->observers);
     control_release_held(c, E_NOT_CONTROLLER);
+    control_end_waits_for_successor(c);
     quorum_end_waits(c->quorum);
     send_waiting_responses(c); /* their clients' connections are about to close */
     call_group_close(g);

@@ -78,6 +78,9 @@ struct control_call {
      * that callback always runs. */
     bool (*wants)(const struct control_call *c);
     bool held; /* the call waits for free space on the metadata disk */
+    /* The call makes this node give up the leadership of the quorum. If the call can't be forwarded, its
+     * E_NOT_CONTROLLER waits until this node knows the next leader, or until the call's timeout. */
+    bool awaits_successor;
     /* The offset that this node's copy of the metadata must reach before it shows the change that the
      * response reports. struct request has the same field. */
     int64_t visible_from;
@@ -172,6 +175,8 @@ struct control_query {
     struct msg call;
     struct request *request;
     struct quorum_view view;
+    /* view.leader, or else the last leader that this node knew, until control_lacks_quorum(). -1 if there is none. */
+    int32_t recent_leader;
 };
 void control_query_quorum(struct request *r, msg_fn done);
 /* Returns kraft.version from the newest list of voters. Returns 0 if `c` is NULL, which means that the node

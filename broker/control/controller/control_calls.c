@@ -91,6 +91,36 @@ static void on_forwarded_call_done(struct controller_call *forwarded)
         call_respond(call);
 }
 
+static void end_wait_for_successor(struct timer *timer)
+{
+    struct control_call *call = container_of(timer, struct control_call, timer);
+
+    timer_stop(timer);
+    list_remove(&call->ctl.link);
+    call_respond(call);
+}
+
+void control_end_waits_for_successor(struct control *c)
+{
+    list_each_safe (it, &c->awaiting_successor)
+        end_wait_for_successor(&container_of(it, struct control_call, ctl.link)->timer);
+}
+
+/* Tells a client that looks for the active controller itself that this node isn't that controller. Kafka's admin client then asks
+ * once who leads. If it hears "nobody", it doesn't ask again before its timeout. */
+static void call_refuse(struct control_call *call)
+{
+    struct control *c = call->node->control;
+
+    if (!call->awaits_successor || c->knows_leader || c->ending) {
+        call_respond(call);
+        return;
+    }
+    list_add(&c->awaiting_successor, &call->ctl.link);
+    call->timer = (struct timer){.fire = end_wait_for_successor};
+    timer_set(c->loop, &call->timer, call->deadline);
+}
+
 /* This node isn't the active controller, or not any more (call->err): send the call to another node. */
 static void call_forward(struct control_call *call)
 {
@@ -98,7 +128,7 @@ static void call_forward(struct control_call *call)
 
     timer_stop(&call->timer);
     if (c->ending || !forward_allowed(call)) {
-        call_respond(call);
+        call_refuse(call);
         return;
     }
     forward_call(call);

@@ -53,8 +53,9 @@ struct control {
      * `transport` reports them, or the module in `liveness` if this node is only a broker. */
     int32_t dead[RAFT_PEERS_MAX];
     int n_dead;
-    bool quorum_lost;  /* too many voters are dead to elect a leader, as last reported */
-    bool knows_leader; /* the quorum's last report has named a leader */
+    bool quorum_lost;    /* too many voters are dead to elect a leader, as last reported */
+    bool knows_leader;   /* the quorum's last report has named a leader */
+    int32_t last_leader; /* the last leader that the quorum has named; -1 if it has named none yet */
     /* On a voter: when this node last ceased to know a leader of the quorum. On an observer (a node that
      * doesn't vote): when a voter's response last named a leader. */
     int64_t leader_seen_ns;
@@ -81,12 +82,13 @@ struct control {
     /* The calls whose response waits until their change is visible on this broker. They are linked by
      * control_call.ctl.link. */
     struct list waiting_for_image;
-    bool responded_before_image; /* a response was sent before its change was visible here */
-    bool on_reserve;             /* the metadata disk is full, so the log uses its reserved space */
-    struct list held;            /* calls that wait for disk space; linked by control_call.ctl.link */
-    bool leads;                  /* this node leads the quorum */
-    bool publishing;             /* control_start_publishing() was called */
-    bool ending;                 /* control_end_calls() was called */
+    bool responded_before_image;    /* a response was sent before its change was visible here */
+    bool on_reserve;                /* the metadata disk is full, so the log uses its reserved space */
+    struct list held;               /* calls that wait for disk space; linked by control_call.ctl.link */
+    struct list awaiting_successor; /* see control_call.awaits_successor; linked by control_call.ctl.link */
+    bool leads;                     /* this node leads the quorum */
+    bool publishing;                /* control_start_publishing() was called */
+    bool ending;                    /* control_end_calls() was called */
     struct msg *stopped;
     struct msg quorum_stopped;
 };
@@ -112,6 +114,8 @@ void control_bootstrap(struct control *c);
 void control_release_held(struct control *c, enum err err);
 /* Sends the responses that waited until the image with their changes was published. */
 void control_send_responses(struct control *c);
+/* Sends the responses that waited until this node knows the next leader of the quorum. */
+void control_end_waits_for_successor(struct control *c);
 
 /* ---- control_visible.c ---- */
 /* Delays the call's response if some event loop of this broker doesn't yet have a metadata image with the

@@ -103,6 +103,10 @@ static void on_leader(void *arg, int32_t leader, int32_t epoch, bool self, int64
         c->leader_seen_ns = loop_now(c->loop);
     c->knows_leader = leader >= 0;
     publish_leaderless_since(c);
+    if (c->knows_leader) {
+        c->last_leader = leader;
+        control_end_waits_for_successor(c);
+    }
     if (self)
         TRACE(c->node->io, quorum_leads, epoch, next_offset);
     else if (leader >= 0)
@@ -515,8 +519,12 @@ int16_t control_kraft_version(const struct control *c)
 static void on_quorum_query(struct msg *call)
 {
     struct control_query *q = container_of(call, struct control_query, call);
+    const struct control *c = q->request->net->node->control;
 
-    q->view = control_quorum_view(q->request->net->node->control);
+    q->view = control_quorum_view(c);
+    q->recent_leader = q->view.leader;
+    if (q->recent_leader < 0 && !control_lacks_quorum(c, c->loop))
+        q->recent_leader = c->last_leader;
     loop_return(call);
 }
 

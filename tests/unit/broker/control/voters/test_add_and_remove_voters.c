@@ -3,6 +3,7 @@
 #include "broker/control/controller/control.h"
 #include "broker/control/voters/raft_transport.h"
 #include "proto/schema/AddRaftVoter.h"
+#include "proto/schema/DescribeCluster.h"
 #include "proto/schema/RemoveRaftVoter.h"
 #include "proto/schema/UpdateFeatures.h"
 #include "proto/schema/UpdateRaftVoter.h"
@@ -244,6 +245,128 @@ TEST(raft_voters, a_quorum_grows_and_its_leader_is_removed)
         CHECK(wait_for_quorum(&w, 1, 2, true));
         voting_drop(&w);
     }
+}
+
+static void start_three_voters(struct voting *w, uint64_t seed)
+{
+    voting_init(w, seed, NULL);
+    for (int id = 1; id <= N; id++)
+        start(w, id);
+    dial(w, 1, WEIR_NODE_PORT);
+    for (int id = 2; id <= N; id++)
+        CHECK_EQ(add_voter(w, add_in(w, id)), 0);
+    for (int id = 1; id <= N; id++)
+        CHECK(wait_for_quorum(w, id, N, false));
+}
+
+/* A broker responds to the addition and the removal of its own node, so a client needs the address of no other broker. */
+TEST(raft_voters, a_broker_responds_to_changes_of_its_own_vote)
+{
+    struct voting w;
+
+    voting_init(&w, 50, NULL);
+    start(&w, 1);
+    start(&w, 2);
+    dial(&w, 2, WEIR_NODE_PORT);
+    CHECK_EQ(add_voter(&w, add_in(&w, 2)), 0);
+    CHECK(wait_for_quorum(&w, 1, 2, false));
+    dial(&w, 1, WEIR_NODE_PORT);
+    CHECK_EQ(remove_voter(&w, 1, directory_of(1)), 0);
+    CHECK(wait_for_quorum(&w, 1, 1, true));
+    voting_drop(&w);
+}
+
+static bool has_no_leader(void *node)
+{
+    return control_quorum_view(weir_node_control(node)).leader < 0;
+}
+
+/* When the active controller refuses its own removal, it can already name its successor, even if the election is slow. Kafka's admin
+ * client asks only once. */
+TEST(raft_voters, a_leader_that_is_to_be_removed_names_its_successor)
+{
+    for (uint64_t seed = 51; seed <= 54; seed++) {
+        struct voting w;
+
+        start_three_voters(&w, seed);
+        dial(&w, 1, WEIR_NODE_CONTROL_PORT);
+        for (int id = 2; id <= N; id++)
+            sim_disk_stall(w.sim, id, sim_now(w.sim) + (int64_t)(seed - 51) * 300 * NS_PER_MS);
+        CHECK_EQ(remove_voter(&w, 1, directory_of(1)), err_wire(E_NOT_LEADER_OR_FOLLOWER));
+        CHECK(!has_no_leader(w.v[0]));
+        voting_drop(&w);
+    }
+}
+
+/* Asks as Kafka's admin client does with bootstrap.controllers. */
+static int ask_for_active_controller(struct voting *w)
+{
+    enum { CONTROLLER_ENDPOINTS = 2 };
+    struct DescribeClusterRequest *in = wire_in(&w->request, API_DescribeCluster);
+
+    in->endpoint_type = CONTROLLER_ENDPOINTS;
+    return ((const struct DescribeClusterResponse *)send_and_wait(w, in))->controller_id;
+}
+
+/* A controller that has lost its leader names that leader for 5 s, so that Kafka's admin client asks again. Then it names none. */
+TEST(raft_voters, a_controller_names_its_last_leader_during_an_election)
+{
+    struct voting w;
+
+    start_three_voters(&w, 57);
+    dial(&w, 3, WEIR_NODE_CONTROL_PORT);
+    for (int id = 1; id <= 2; id++)
+        weir_node_crash(w.v[id - 1], SIM_PROCESS);
+    CHECK(sim_run(w.sim, has_no_leader, w.v[2], 5 * NS_PER_S));
+    CHECK_EQ(ask_for_active_controller(&w), 1);
+    (void)sim_run(w.sim, NULL, NULL, QUORUM_MISSING_MS * NS_PER_MS);
+    CHECK_EQ(ask_for_active_controller(&w), -1);
+    voting_drop(&w);
+}
+
+/* Asks node 1 to remove itself, and lets it hear nothing from the other voters as soon as it hands over its leadership. */
+static void remove_leader_without_successor(struct voting *w)
+{
+    struct RemoveRaftVoterRequest *in;
+
+    start_three_voters(w, 55);
+    dial(w, 1, WEIR_NODE_CONTROL_PORT);
+    in = wire_in(&w->request, API_RemoveRaftVoter);
+    in->cluster_id = SLICE_NULL;
+    in->voter_id = 1;
+    in->voter_directory_id = directory_of(1);
+    w->in = in;
+    w->responded = false;
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, send_run, w));
+    CHECK(sim_run(w->sim, has_no_leader, w->v[0], NS_PER_S));
+    for (int id = 2; id <= N; id++)
+        sim_partition(w->sim, id, 1, true);
+}
+
+/* The wait for a successor ends with the request's timeout of 30 s. */
+TEST(raft_voters, a_removal_waits_for_a_successor_until_its_timeout)
+{
+    struct voting w;
+
+    remove_leader_without_successor(&w);
+    CHECK(!sim_run(w.sim, has_response, &w, 29 * NS_PER_S));
+    CHECK(sim_run(w.sim, has_response, &w, 2 * NS_PER_S));
+    CHECK_OK(w.request.err);
+    CHECK_EQ(((const struct RemoveRaftVoterResponse *)w.request.out)->error_code,
+             err_wire(E_NOT_LEADER_OR_FOLLOWER));
+    voting_drop(&w);
+}
+
+/* The wait for a successor doesn't hold up the node's stop. */
+TEST(raft_voters, a_node_stops_while_a_removal_waits)
+{
+    struct voting w;
+
+    remove_leader_without_successor(&w);
+    CHECK(!sim_run(w.sim, has_response, &w, 2 * NS_PER_S));
+    weir_node_stop(w.v[0]);
+    CHECK(sim_run(w.sim, weir_node_over, w.v[0], 20 * NS_PER_S));
+    voting_drop(&w);
 }
 
 /* If a voter is removed while it is down, it becomes an observer after its restart, and it can be added again. */

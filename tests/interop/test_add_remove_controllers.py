@@ -86,6 +86,23 @@ def test_removal_of_the_leader_waits_for_a_slow_voter(tmp_path):
     wait_voters(tools, cluster, 2, 3)
 
 
+def test_the_leader_is_removed_through_the_controllers_listener(tmp_path):
+    """With --bootstrap-controller, weir's command finds the active controller through any controller, and follows it to its successor."""
+    tools, cluster = WeirScripts(tmp_path), start_with_one_voter(tmp_path, None, [])
+    one, two, three = cluster.nodes
+
+    def change(line):
+        done = tools(line, three.controller_address, "--bootstrap-controller")
+        assert done.returncode == 0, done.stderr
+    wait_voters(tools, cluster, 1)
+    wait_metadata_applied(*(node.bootstrap for node in cluster.nodes))
+    change(add(two))
+    change(add(three))
+    wait_voters(tools, cluster, 1, 2, 3)
+    change(remove(1, one))
+    wait_voters(tools, cluster, 2, 3)
+
+
 def test_a_removed_controller_is_unregistered(tmp_path):
     """After `remove-controller --unregister`, a controller that has stopped is no longer listed, and `weir metadata` says why."""
     tools, cluster = WeirScripts(tmp_path), start_with_one_voter(tmp_path, None, [])

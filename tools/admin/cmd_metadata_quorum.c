@@ -265,7 +265,8 @@ static void add_controller(struct tool *t)
     in->cluster_id = SLICE_NULL;
     uuid_text(in->voter_directory_id, id);
     if (!dry) {
-        const struct AddRaftVoterResponse *out = session_send(t, client_any(), API_AddRaftVoter, in);
+        const struct AddRaftVoterResponse *out =
+            session_send(t, session_controller_route(t), API_AddRaftVoter, in);
 
         if (!out)
             return;
@@ -285,6 +286,22 @@ static void add_controller(struct tool *t)
 }
 
 /* ---- remove-controller ---- */
+
+/* An active controller that is asked to remove itself only hands over its leadership. With --bootstrap-controller, no broker repeats
+ * the request at the successor, so the command does. */
+static void request_removal(struct tool *t, int id, const struct uuid *directory_id)
+{
+    struct RemoveRaftVoterRequest *in = session_request(t, API_RemoveRaftVoter);
+
+    in->cluster_id = SLICE_NULL;
+    in->voter_id = id;
+    in->voter_directory_id = *directory_id;
+    const struct RemoveRaftVoterResponse *out =
+        session_send(t, session_controller_route(t), API_RemoveRaftVoter, in);
+    if (out && out->error_code && !session_retry_if_leader_moved(t, out->error_code))
+        tool_fail(t, "controller %d was not removed: %s", id,
+                  tool_error_text(t, out->error_code, out->error_message));
+}
 
 static void remove_controller(struct tool *t)
 {
@@ -306,21 +323,13 @@ static void remove_controller(struct tool *t)
     if (!session_begin(t))
         return;
     if (!dry) {
-        struct RemoveRaftVoterRequest *in = session_request(t, API_RemoveRaftVoter);
-
         if (!screen_confirm(t, CONFIRM_AT_TERMINAL, "Controller %d will be removed from the quorum.", id))
             return;
-        in->cluster_id = SLICE_NULL;
-        in->voter_id = id;
-        in->voter_directory_id = uuid;
-        const struct RemoveRaftVoterResponse *out = session_send(t, client_any(), API_RemoveRaftVoter, in);
-        if (!out)
+        do
+            request_removal(t, id, &uuid);
+        while (session_should_repeat(t));
+        if (t->ended)
             return;
-        if (out->error_code) {
-            tool_fail(t, "controller %d was not removed: %s", id,
-                      tool_error_text(t, out->error_code, out->error_message));
-            return;
-        }
     }
     row_begin(&t->rows, NULL);
     row_int(&t->rows, "controller", id);

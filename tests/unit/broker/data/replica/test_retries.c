@@ -282,7 +282,8 @@ static bool is_refused_as_gap(struct world *w, int32_t sequence)
 }
 
 /* A client that uses its sequences again for other records must get no acknowledgement. So any other old batch
- * is refused as in Kafka, and so is an inherited batch once no producer would still retry it. */
+ * is refused as in Kafka, and so is an inherited batch once no producer would still retry it. franz-go is such
+ * a client after PurgeTopicsFromProducing, and it takes DUPLICATE_SEQUENCE_NUMBER for an acknowledgement. */
 TEST(retries, of_other_old_batches_are_refused)
 {
     struct world w;

@@ -7,7 +7,10 @@
 struct server_options {
     /* The settings, already validated; they must stay valid until the node has stopped. */
     const struct config *config;
-    /* Called on the control loop when the node begins to serve clients. `bound` has the addresses of its
+    /* Called on the control loop when the node begins to serve clients. May be NULL. */
+    void (*serving)(void *arg);
+    /* Called on the control loop after `serving`. If the node is a controller that will get its vote without
+     * an operator, the call waits for that vote, for at most 30 s. `bound` has the addresses of the
      * listeners. */
     void (*ready)(void *arg, const struct addr *bound, int n_bound);
     /* Called just before `ready`, if the node serves a schema registry. May be NULL. */

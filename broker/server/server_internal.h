@@ -104,7 +104,9 @@ struct server {
     enum err why;  /* the reason for the stop */
     char why_text[800];
     struct reloader *reloader; /* NULL until the first metadata image is published */
-    struct timer reminder;     /* the timer that logs what the start or the stop is waiting for */
+    struct timer reminder;     /* logs or checks what the start or the stop is waiting for */
+    int64_t vote_deadline_ns;  /* when the start stops waiting for this controller's vote */
+    bool has_announced;        /* the node has told the service manager that it is ready */
     struct timer service_tick; /* the timer for the periodic notifications of service.c */
     struct addr monitor_at;    /* the address of metrics.listener; port 0 if that isn't set */
     struct addr registry_at;

@@ -26,15 +26,21 @@ static int count_other_nodes(const struct server *s, const struct image *image)
     return voters > n ? voters : n; /* a new cluster's other voters may not have registered yet */
 }
 
+static const char *describe_start(const struct server *s)
+{
+    if (!s->loaded)
+        return "loading the metadata, or waiting for other controllers";
+    return s->phase == STARTING ? "registering with the active controller" : "waiting to become a voter";
+}
+
 static void status_report(struct server *s)
 {
     int unscanned = s->storage ? log_storage_unscanned(s->storage) : 0;
     char text[256], scanning[80] = "";
 
-    if (s->phase == STARTING) {
+    if (!s->has_announced) {
         snprintf(text, sizeof(text), "EXTEND_TIMEOUT_USEC=%d000000\nSTATUS=Starting: %s", START_MORE_S,
-                 s->loaded ? "registering with the active controller"
-                           : "loading the metadata, or waiting for other controllers");
+                 describe_start(s));
     } else {
         int others = count_other_nodes(s, control_image(s->node.control));
 
@@ -90,6 +96,7 @@ void service_notify_starting(struct server *s)
 
 void service_notify_ready(struct server *s)
 {
+    s->has_announced = true;
     if (io_notify(s->node.io, "READY=1"))
         status_report(s);
 }

@@ -27,7 +27,11 @@
     "if a restart doesn't help and other controllers work, set metadata.log.dir to a new directory (with "   \
     "secure=true, copy authority.pem into it), run `weir format --ignore-formatted` and start the node: "    \
     "it then copies the metadata from them"
-enum { REMIND_MS = 10000 };
+enum {
+    REMIND_MS = 10000,
+    VOTE_WAIT_S = 30, /* the longest time for which a node that serves postpones saying that it is ready */
+    VOTE_POLL_MS = 20
+};
 
 /* ---- loops ---- */
 
@@ -542,6 +546,35 @@ static void prefetch_producer_ids(struct server *s, struct msg *call)
     call_group_close(g);
 }
 
+static void check_vote(struct timer *timer)
+{
+    struct server *s = container_of(timer, struct server, reminder);
+    const int64_t now = loop_now(s->control_loop);
+
+    if (s->leaving) /* the node is not to say that it is ready; server_stop() ends the stage */
+        return;
+    if (!control_expects_vote(s->node.control)) {
+        stage_resume(s);
+    } else if (now >= s->vote_deadline_ns) {
+        TRACE(s->node.io, vote_awaited_in_vain, VOTE_WAIT_S);
+        stage_resume(s);
+    } else {
+        timer_set(s->control_loop, timer, now + VOTE_POLL_MS * NS_PER_MS);
+    }
+}
+
+/* Automation takes "ready" as its permission to stop the next node. If this node has a new disk and doesn't vote yet, that stop can
+ * end the quorum. The node already serves clients while it waits. */
+static void await_vote(struct server *s, struct msg *call)
+{
+    if (s->options.serving)
+        s->options.serving(s->options.arg);
+    s->waiting_stage = call;
+    s->vote_deadline_ns = loop_now(s->control_loop) + VOTE_WAIT_S * NS_PER_S;
+    s->reminder.fire = check_vote;
+    check_vote(&s->reminder);
+}
+
 static void announce_ready(struct server *s, struct msg *call)
 {
     struct addr bound[LISTENERS_MAX];
@@ -576,6 +609,7 @@ static const struct stage START_STAGES[] = {
     {.control = server_register},
     {.control = await_dynamic_settings},
     {.control = prefetch_producer_ids, .acceptor = accept_clients, .registry = serve_registry},
+    {.control = await_vote},
     {.control = announce_ready},
     {0},
 };

@@ -28,7 +28,7 @@ const struct flag flags_server[] = {
     {"data", 0, FLAG_TEXT, "DIR", "./data", NULL, "without --config: the directory for all data"},
     {"port", 0, FLAG_NUMBER, "N", "9092", NULL, "without --config: the port for clients; 0: any free port, and another one for a schema registry"},
     {"with-registry", 0, FLAG_BOOL, NULL, NULL, NULL, "serve a schema registry on 127.0.0.1: at port 8081, or at any free port if that is taken"},
-    {"ready-line", 0, FLAG_TEXT, "TEXT", NULL, NULL, "print this line when the node serves clients, for programs that wait for it"},
+    {"ready-line", 0, FLAG_TEXT, "TEXT", NULL, NULL, "print this line when the node is ready, for programs that wait for it"},
     {"exit-with", 0, FLAG_NUMBER, "PID", NULL, NULL, "for tests: kill the node when this process has ended"},
     {"daemon", 0, FLAG_BOOL, NULL, NULL, "Run weir as a systemd service", NULL},
     FLAGS_TOOL,

@@ -168,6 +168,9 @@ bool control_lacks_quorum(const struct control *c, struct loop *loop);
  * its metadata disk was replaced. Returns false for a spare controller that isn't meant to vote, and for a
  * controller that an operator has removed from the voters. */
 bool control_lacks_vote(const struct control *c);
+/* Returns true if this node lacks its vote, and will get the vote without an operator: the leader replaces
+ * the directory of a fixed voter, or the node asks to join (auto_join.h). */
+bool control_expects_vote(const struct control *c);
 /* control_query_quorum() lets a request handler on another event loop read the quorum's state (leader,
  * voters, offsets) from the control loop. This struct holds the result in `view`. The callback `done` runs on
  * the request's loop, and its argument points to the field `call` of this struct. */

@@ -329,6 +329,15 @@ bool control_lacks_vote(const struct control *c)
                         : is_voter_in_settings(c->node) && !v.removed;
 }
 
+bool control_expects_vote(const struct control *c)
+{
+    const struct quorum_view v = quorum_view(c->quorum);
+    const bool has_fixed_voters = v.kraft_version == 0;
+    const bool asks_to_join = c->auto_join && auto_join_wants_vote(c->auto_join, &v);
+
+    return control_lacks_vote(c) && (has_fixed_voters || asks_to_join);
+}
+
 /* Starts the fetch client on first use. */
 static struct metadata_fetch_client *get_fetch_client(struct control *c)
 {

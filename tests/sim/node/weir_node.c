@@ -141,11 +141,16 @@ struct weir_node *weir_node_new_as(struct sim *s, int id, enum weir_node_role ro
 
 /* ---- starting and stopping ---- */
 
-static void on_ready(void *arg, const struct addr *bound, int n_bound)
+static void on_serving(void *arg)
 {
     struct weir_node *w = arg;
 
     w->ready = true;
+}
+
+/* The judges watch a node from the moment at which it serves. A test finds the announcement in the node's log. */
+static void on_announced(void *arg, const struct addr *bound, int n_bound)
+{
 }
 
 static void on_stopped(void *arg, enum err why, const char *text)
@@ -173,8 +178,12 @@ static void on_restart(void *arg)
 
 static void begin(struct weir_node *w)
 {
-    struct server_options o = {
-        .config = w->config, .ready = on_ready, .stopped = on_stopped, .restart = on_restart, .arg = w};
+    struct server_options o = {.config = w->config,
+                               .serving = on_serving,
+                               .ready = on_announced,
+                               .stopped = on_stopped,
+                               .restart = on_restart,
+                               .arg = w};
 
     w->ready = w->stopped = false;
     w->why = E_OK;

@@ -27,7 +27,7 @@ struct weir_node {
     int disks;     /* how often its disk was replaced */
     struct io *io; /* of the current run; NULL: down */
     struct node *node;
-    bool ready;
+    bool ready;   /* it serves clients */
     bool stopped; /* the server has stopped; the process ends next */
     int64_t stopped_at;
     enum err why;

@@ -531,6 +531,106 @@ TEST(raft_voters, a_replacement_survives_a_restart_of_all_other_voters)
     voting_drop(&w);
 }
 
+/* ---- when a controller says that it is ready ---- */
+
+static bool has_said_ready(void *node)
+{
+    return log_count(node, TR_server_started) > 0;
+}
+
+static void start_fixed_voters(struct voting *w)
+{
+    const char *voters = "controller.quorum.voters=1@10.0.0.1:9093,2@10.0.0.2:9093,3@10.0.0.3:9093";
+
+    *w = (struct voting){.sim = sim_new(1)};
+    w->client = sim_node(w->sim, CLIENT);
+    for (int i = 0; i < N; i++) {
+        w->v[i] = weir_node_new(w->sim, i + 1, 1, &voters, 1);
+        weir_node_start(w->v[i]);
+    }
+    for (int i = 0; i < N; i++)
+        CHECK(sim_run(w->sim, has_said_ready, w->v[i], 5 * NS_PER_S));
+}
+
+static void start_voters_that_join(struct voting *w)
+{
+    voting_init(w, 7, "controller.quorum.auto.join.enable=true");
+    for (int i = 0; i < N; i++) {
+        weir_node_start(w->v[i]);
+        CHECK(sim_run(w->sim, has_said_ready, w->v[i], 5 * NS_PER_S));
+    }
+}
+
+/* Returns when the node serves clients. */
+static void restart_with_new_disk(struct voting *w, int id)
+{
+    weir_node_crash(w->v[id - 1], SIM_PROCESS);
+    weir_node_new_disk(w->v[id - 1]);
+    start(w, id);
+}
+
+static void (*const SELF_HEALING_QUORUMS[])(struct voting *) = {start_fixed_voters, start_voters_that_join};
+
+/* The quorum survives if each voter's disk is replaced as soon as the voter before it has said that it is ready. */
+TEST_EACH(raft_voters, disks_can_be_replaced_one_by_one, SELF_HEALING_QUORUMS)
+{
+    struct voting w;
+
+    (*row)(&w);
+    for (int id = N; id >= 2; id--) {
+        restart_with_new_disk(&w, id);
+        CHECK(sim_run(w.sim, has_said_ready, w.v[id - 1], 20 * NS_PER_S));
+        CHECK(!control_lacks_vote(weir_node_control(w.v[id - 1])));
+    }
+    CHECK(wait_for_quorum(&w, 1, N, false));
+    voting_drop(&w);
+}
+
+/* A controller whose vote doesn't come says after 30 s that it is ready, with a warning. */
+TEST_EACH(raft_voters, ready_waits_at_most_30_s_for_a_vote, SELF_HEALING_QUORUMS)
+{
+    struct voting w;
+
+    (*row)(&w);
+    restart_with_new_disk(&w, 3);
+    for (int id = 1; id <= 2; id++)
+        weir_node_crash(w.v[id - 1], SIM_PROCESS);
+    CHECK(!sim_run(w.sim, has_said_ready, w.v[2], 29 * NS_PER_S));
+    CHECK(sim_run(w.sim, has_said_ready, w.v[2], 2 * NS_PER_S));
+    CHECK_EQ(log_count(w.v[2], TR_vote_awaited_in_vain), 1);
+    voting_drop(&w);
+}
+
+/* A controller that only add-controller can make a voter says at once that it is ready. */
+TEST(raft_voters, ready_does_not_wait_for_an_operator)
+{
+    struct voting w;
+
+    start_three_voters(&w, 56);
+    restart_with_new_disk(&w, 3);
+    CHECK(sim_run(w.sim, has_said_ready, w.v[2], 10 * NS_PER_MS));
+    CHECK(control_lacks_vote(weir_node_control(w.v[2])));
+    voting_drop(&w);
+}
+
+static bool has_stopped(void *node)
+{
+    return log_count(node, TR_server_stopped) > 0;
+}
+
+/* A controller that is stopped while it waits for its vote stops, and never says that it is ready. */
+TEST(raft_voters, a_node_stops_while_it_waits_for_its_vote)
+{
+    struct voting w;
+
+    start_fixed_voters(&w);
+    restart_with_new_disk(&w, 3);
+    weir_node_stop(w.v[2]);
+    CHECK(sim_run(w.sim, has_stopped, w.v[2], 20 * NS_PER_S));
+    CHECK(!has_said_ready(w.v[2]));
+    voting_drop(&w);
+}
+
 static bool has_said_that_it_waits(void *node)
 {
     return log_count(node, TR_metadata_awaited) > 0;

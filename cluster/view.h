@@ -76,8 +76,8 @@ struct view_broker {
     int32_t purges_awaiting_backup, purges_awaiting_followers, awaited_follower;
     struct view_names full_dirs, hanging_dirs, late_threads;
     struct ids unreachable_leaders;
-    int8_t
-        cut_wait; /* why the controller doesn't act on these yet: enum cut_wait (metadata/broker_health.h) */
+    /* Why the controller doesn't act on these yet: an enum cut_wait (metadata/broker_health.h). */
+    int8_t cut_wait;
     /* True if the broker's list of its logs of leaderless partitions has reached the size limit of a
      * NodeStatus response, so that the list may be incomplete. */
     bool omits_logs;

@@ -43,8 +43,8 @@ struct health_summary {
      * each name. */
     struct slice set_aside;
     struct ids unreachable_leaders;
-    int8_t
-        cut_wait; /* why the controller doesn't act on these yet: enum cut_wait (metadata/broker_health.h) */
+    /* Why the controller doesn't act on these yet: an enum cut_wait (metadata/broker_health.h). */
+    int8_t cut_wait;
 };
 struct health_summary health_reports_summary(const struct health_reports *a, struct arena *arena);
 void health_reports_drop(struct health_reports *a);

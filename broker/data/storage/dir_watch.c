@@ -331,12 +331,16 @@ static void ping_loops(struct dir_watch *w)
     call_group_close(g);
 }
 
-static void check_journal(struct dir_watch *w)
+/* A serving loop drives the writes of the journal. So while a serving loop is silent, a wait says nothing about the journal. */
+static void check_journal(struct dir_watch *w, bool loop_stalled)
 {
     struct watched_journal *j = &w->journal;
     const uint64_t awaited = epoch_writer_awaited(j->writer);
 
-    j->waited_ms = awaited != 0 && awaited == j->awaited ? j->waited_ms + CHECK_MS : 0;
+    if (awaited == 0 || awaited != j->awaited)
+        j->waited_ms = 0;
+    else if (!loop_stalled)
+        j->waited_ms += CHECK_MS;
     j->awaited = awaited;
     atomic_store(&j->is_overdue, j->waited_ms >= w->timeout_ms);
     if (!observe(w, &j->blocked, atomic_load(&j->is_overdue)))
@@ -366,7 +370,7 @@ static void on_check_due(struct timer *timer)
     observe_busy(w, w->ping.waited_ms >= BUSY_AFTER_MS);
     for (int i = 0; i < w->n; i++)
         check_dir(&w->v[i], loop_stalled);
-    check_journal(w);
+    check_journal(w, loop_stalled);
     dir_watch_start(w);
 }
 

@@ -155,11 +155,11 @@ static const struct {
     int sick; /* node 1 becomes the leader */
     bool hangs;
 } JOURNALS[] = {{1, false}, {1, true}, {2, false}, {2, true}};
+static const char JOURNAL[] = "/meta/weir-epoch-journal";
 
 /* A node that can't store a new leader epoch gives way, though its logs and its metadata work. It returns when it can. */
 TEST_EACH(sick_node, an_unwritable_epoch_journal_costs_clients_a_few_seconds, JOURNALS)
 {
-    static const char JOURNAL[] = "/meta/weir-epoch-journal";
     struct world w;
 
     world_init(&w, ROLES[0]);
@@ -238,6 +238,24 @@ TEST(sick_node, a_busy_leader_keeps_its_partitions)
     CHECK(count_log_lines(&w, TR_leader_unreachable) > 0);
     CHECK_EQ(partition(&w)->partition_epoch, partition_epoch);
     CHECK(produce(&w));
+    three_nodes_drop(&w.nodes);
+}
+
+/* A write of the epoch journal that only waits for a busy serving loop doesn't count as stuck. */
+TEST(sick_node, a_busy_loop_blocks_no_epoch_journal)
+{
+    struct world w;
+
+    world_init(&w, ROLES[0]);
+    w.sick = 2;
+    sim_disk_hang(w.nodes.sim, w.sick + 1, JOURNAL, true);
+    report_replica_damage(w.nodes.v[0]->node, (struct partition_id){w.topic, 0}, REPLICA_DAMAGED);
+    three_nodes_run(&w.nodes, 300);
+    three_nodes_send(&w.nodes, 1, three_nodes_produce_in(&w.nodes, 1, w.topic, 0, 1, 1));
+    three_nodes_run(&w.nodes, 300);
+    sim_disk_hang(w.nodes.sim, w.sick + 1, NULL, false);
+    keep_busy(&w, 8);
+    CHECK_EQ(count_log_lines(&w, TR_epoch_journal_blocked), 0);
     three_nodes_drop(&w.nodes);
 }
 

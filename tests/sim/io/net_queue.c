@@ -9,7 +9,9 @@ enum {
     WINDOW_FIRST = 10 * SEGMENT_BYTES,
     WINDOW_MIN = 2 * SEGMENT_BYTES,
     WINDOW_KEPT_PERCENT = 70, /* after a loss */
-    DOUBLINGS_MAX = 6         /* of the retransmission timeout */
+    GROWTH_PERCENT =
+        53,           /* of a segment, in each round trip after a loss, as CUBIC does with a small window */
+    DOUBLINGS_MAX = 6 /* of the retransmission timeout */
 };
 static const int64_t TIMEOUT_MIN_NS = 200 * NS_PER_MS;
 
@@ -101,8 +103,10 @@ static void drop_segment(struct conn *c, int side, size_t n)
     if (!is_first)
         return;
     if (c->pipe[side].wire == 0) {
-        noticed_after_ns = (noticed_after_ns + TIMEOUT_MIN_NS) << g->timeouts;
-        g->timeouts += g->timeouts < DOUBLINGS_MAX;
+        const int doublings = g->timeouts > 0 ? g->timeouts - 1 : 0; /* the first try is a tail loss probe */
+
+        noticed_after_ns = (noticed_after_ns + TIMEOUT_MIN_NS) << doublings;
+        g->timeouts += doublings < DOUBLINGS_MAX;
         g->awaits_timeout = true;
     }
     conn_at(c, c->s->now + noticed_after_ns, retransmit, side);
@@ -138,7 +142,7 @@ void queue_delivered(struct conn *c, int side, size_t n)
     const bool is_slow_start = g->threshold == 0 || g->window < g->threshold;
 
     if (uses_window)
-        g->window += is_slow_start ? n : n * SEGMENT_BYTES / g->window;
+        g->window += is_slow_start ? n : n * SEGMENT_BYTES * GROWTH_PERCENT / 100 / g->window;
     send_segments(c, side);
     fill_kernel_buffer(&c->end[side]);
 }

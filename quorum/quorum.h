@@ -279,7 +279,7 @@ void quorum_require_snapshot(struct quorum *q, int64_t offset);
  *     E_OK                     the new list of voters has committed
  *     E_NOT_CONTROLLER         this node isn't the leader, or no longer is; the change may still happen. A leader that is asked
  *                              to remove itself hands over its leadership and returns this error: retry at the next leader
- *     E_REQUEST_TIMED_OUT      another change is under way, or the new voter didn't catch up within 5 s and was not added
+ *     E_REQUEST_TIMED_OUT      another change is under way, or the new voter didn't catch up in time (5 to 40 s) and was not added
  *     E_DUPLICATE_VOTER        the node is a voter already, with this directory or another
  *     E_VOTER_NOT_FOUND        there is no such voter with that directory
  *     E_INVALID_REQUEST        the change would lose the majority, or there are too many voters; `why` explains it

@@ -100,3 +100,33 @@ TEST(early_election, a_leader_change_is_reported_before_later_commits)
     vworld_agree(&w);
     vworld_drop(&w);
 }
+
+static bool checks_for_pre_votes(struct vworld *w, int from, int to, struct slice bytes)
+{
+    const Quorum__Message *m = vworld_read(w, bytes);
+    const bool is_pre_vote = m->kind_case == QUORUM__MESSAGE__KIND_VOTE && m->vote->pre_vote;
+    const int candidate = vnode_up(&w->nodes[1]) ? 1 : 2;
+
+    CHECK(!is_pre_vote || from != candidate);
+    return false;
+}
+
+/* The time in which a candidate stores its vote doesn't count towards its election timeout. */
+TEST(early_election, storing_a_vote_causes_no_timeout)
+{
+    struct vworld w;
+
+    vworld_init(&w, 3, 1);
+    vworld_write(&w, 3);
+    vworld_agree(&w);
+    const int dead = vworld_leader(&w)->id;
+    struct death d = {&w.nodes[dead == 1 ? 2 : 1], dead};
+
+    vworld_crash(&w, dead, SIM_PROCESS);
+    w.loses = checks_for_pre_votes;
+    sim_disk_speed(w.sim, d.notified->id, &(struct sim_range){NS_PER_S / 2, NS_PER_S / 2});
+    CHECK(sim_call(w.sim, d.notified->io, LOOP_DISK, dead_run, &d));
+    CHECK(vworld_until(&w, node_leads, d.notified));
+    sim_disk_speed(w.sim, d.notified->id, NULL);
+    vworld_drop(&w);
+}

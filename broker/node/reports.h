@@ -169,7 +169,15 @@ void report_await_health(struct node *node, enum err *result, struct msg *call);
 /* The message that carries any of the health reports above. The receiver frees the message. */
 struct health_report {
     struct report report;
-    enum { ABOUT_DIRECTORY, ABOUT_BUSY, ABOUT_LEADER, ABOUT_REPLICA, ABOUT_OFFLINE, ABOUT_SET_ASIDE, ABOUT_WAIT } about;
+    enum {
+        ABOUT_DIRECTORY,
+        ABOUT_BUSY,
+        ABOUT_LEADER,
+        ABOUT_REPLICA,
+        ABOUT_OFFLINE,
+        ABOUT_SET_ASIDE,
+        ABOUT_WAIT
+    } about;
     union {
         struct directory_health directory;
         bool is_busy;

@@ -428,14 +428,17 @@ static struct sim_range handover_time(const struct judge *j, const struct term *
 }
 
 /* Returns how long a record may need to be committed, because this replica is slow. A follower needs two round trips. With log.durable,
- * the leader and then the follower may each wait for two syncs. And a follower needs as many to learn of a new leader and store its epoch. */
+ * the leader and then the follower may each wait for two syncs. And a follower needs as many to store the epoch of a new leader, or
+ * to learn the newest metadata from a new controller. */
 static int64_t catch_up_ns(const struct judge *j, const struct term *t, int node)
 {
     const struct slowness *slow = &j->w->of_node[node];
     const int64_t queue_ns = j->w->ballast_bytes > 0 ? slow->link.queue_ns : slow->link.standing_ns;
     const bool is_leader_new = t->until_ns - t->from_ns < 4 * slow_judge_step_ns(j->w);
+    const bool is_controller_new =
+        overlaps_any(j->vacancies.v, j->vacancies.n, handover_time(j, t).min, t->until_ns);
 
-    return 4 * queue_ns + 4 * slow->sync_ns * (j->w->is_durable + is_leader_new);
+    return 4 * queue_ns + 4 * slow->sync_ns * (j->w->is_durable + (is_leader_new || is_controller_new));
 }
 
 static bool could_catch_up(const struct judge *j, const struct term *t, int node)

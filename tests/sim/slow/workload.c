@@ -6,9 +6,9 @@
 #include "tests/sim/clients/caller.h"
 #include <stdio.h>
 
-enum { HURRIED_REQUESTS = 40, BALLAST_BATCH_BYTES = 100000, PRODUCE_TIMEOUT_MS = 5000, POLL_MS = 50 };
+enum { HURRIED_REQUESTS = 40, BALLAST_BATCH_BYTES = 100000, PRODUCE_TIMEOUT_MS = 30000, POLL_MS = 50 };
 enum { RESOURCE_BROKER = 4, ELECTION_PREFERRED = 0 };
-static const int64_t REQUEST_TIMEOUT_NS = 30 * NS_PER_S; /* Java's default */
+static const int64_t REQUEST_TIMEOUT_NS = 35 * NS_PER_S; /* of the client; the broker's timeout ends first */
 
 struct writer {
     struct caller caller;

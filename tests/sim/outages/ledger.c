@@ -278,6 +278,8 @@ static void note_tears(struct ledger *l, struct account *a, int node)
         if (e->seen == l->pass || (e->forged_on && !is_intact(l, node)) ||
             (a->replicas[node].has_two_logs && may_be_deleted(l, a, e)))
             continue;
+        if (e->outside_log_on & NODE_BIT(node)) /* recovery removes that file, and keeps the whole log */
+            continue;
         /* A node may also have written its copy into a file that a fault had removed. */
         if (!(e->holders & NODE_BIT(node)) &&
             (is_intact(l, node) || !(e->acknowledged_by & NODE_BIT(node)) || may_be_deleted(l, a, e)))

@@ -176,10 +176,27 @@ static bool is_of_unknown_topic(struct ledger *l, int node, const char *segment)
            stored_files_list(l->s, &l->scratch, node, dir, MANIFEST_PREFIX).n == 0;
 }
 
+/* Call it after the node's other files. A copy from a less compacted replica brings records that the node's log no longer has. */
+static void see_unfinished_file(struct ledger *l, struct account *a, int node, const char *path,
+                                uint32_t forged_on)
+{
+    const int n_known = a->entries.n;
+    bool *was_seen = arena_alloc(&l->scratch, (size_t)n_known + 1);
+
+    for (int i = 0; i < n_known; i++)
+        was_seen[i] = a->entries.v[i]->seen == l->pass;
+    see_file(l, a, node, path, INT64_MAX, forged_on);
+    for (int i = 0; !forged_on && i < n_known; i++)
+        if (!was_seen[i] && a->entries.v[i]->seen == l->pass)
+            a->entries.v[i]->outside_log_on |= NODE_BIT(node);
+}
+
 void ledger_see_replica(struct ledger *l, struct account *a, int node, bool after_fault)
 {
     struct stored_files files;
     const char *copy_dir = NULL; /* the log directory to which it moves */
+    const uint32_t forged_on = after_fault ? NODE_BIT(node) : 0;
+    VECTOR(const char *) unfinished = {0};
     int folders = 0;
 
     arena_reset(&l->scratch);
@@ -209,12 +226,19 @@ void ledger_see_replica(struct ledger *l, struct account *a, int node, bool afte
         const bool may_have_strays = !is_intact(l, node) && (!a->partition->name.compacted ||
                                                              ends_at_next_segment(l, node, &files, i));
 
-        if (ledger_is_segment(path) && (is_intact(l, node) || !path_ends_with(path, ".cleaned")))
-            see_file(l, a, node, path, may_have_strays ? find_next_base(&files, i) : INT64_MAX,
-                     after_fault ? NODE_BIT(node) : 0);
+        if (path_ends_with(path, ".cleaned")) {
+            if (ledger_is_segment(path) && is_intact(l, node))
+                *vector_add(&l->scratch, &unfinished) = path;
+        } else if (ledger_is_segment(path)) {
+            see_file(l, a, node, path, may_have_strays ? find_next_base(&files, i) : INT64_MAX, forged_on);
+        }
         if (after_fault && !is_intact(l, node) && path_ends_with(path, ".log"))
             ledger_see_evidence(l, a, node, path, find_next_base(&files, i));
     }
+    for (int i = 0; !after_fault && i < a->entries.n; i++)
+        a->entries.v[i]->outside_log_on &= ~NODE_BIT(node);
+    for (int i = 0; i < unfinished.n; i++)
+        see_unfinished_file(l, a, node, unfinished.v[i], forged_on);
 }
 
 bool ledger_is_in_copy(struct ledger *l, struct account *a, const struct entry *e, int node, const char *part)

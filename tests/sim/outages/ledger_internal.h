@@ -23,6 +23,8 @@ struct entry {
     uint32_t keepers; /* have had theirs ever since a moment at which they were in the ISR */
     /* A fault has taken their copy beyond the checkpoint, so their later records don't count. */
     uint32_t torn;
+    /* Nodes that have the record only in an unfinished .cleaned file, which is no part of their log. */
+    uint32_t outside_log_on;
     uint32_t destroyed_on;       /* a fault has ever taken their copy */
     uint32_t beside_misdirected; /* the last fault has left their copy in one file with a misdirected batch */
     uint32_t hidden_on;          /* the last fault has left nothing that leads to their copy */

@@ -818,7 +818,7 @@ bool fetchers_is_failing(const struct partition *p)
 {
     const struct following *f = &p->following;
 
-    if (!f->leader || f->failures > 0)
+    if (!f->leader || f->failures > 0 || leader_watch_is_unreachable(&f->leader->watch))
         return true;
     return f->stream && f->stream->failed;
 }

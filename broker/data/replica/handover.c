@@ -31,7 +31,8 @@ static void check_handovers(struct timer *timer);
 
 /* ---- whether a replica waits ---- */
 
-/* A controller that deposes a dead or unhealthy leader takes that leader out of the ISR. Nobody waits then. */
+/* A controller that deposes a dead or unhealthy leader takes that leader out of the ISR. Nobody waits then. But an
+ * unhealthy leader stays in the ISR if min.insync.replicas needs it. Its followers then wait only if they can reach it. */
 static bool leaves_by_plan(const struct image *image, const struct image_partition *ip, int32_t old_leader)
 {
     const struct image_broker *broker = image_broker(image, old_leader);

@@ -65,11 +65,16 @@ static bool take_probe_result(struct leader_watch *w)
     return answered;
 }
 
+bool leader_watch_is_unreachable(const struct leader_watch *w)
+{
+    return w->silent_ms >= config_int(w->owner->config, C_replica_fetch_wait_max_ms) + UNREACHABLE_MS;
+}
+
 bool leader_watch_check(struct leader_watch *w, enum fetch_progress progress, int64_t late_ms,
                         struct channel *probes)
 {
     const int64_t wait_ms = config_int(w->owner->config, C_replica_fetch_wait_max_ms);
-    const bool was_unreachable = w->silent_ms >= wait_ms + UNREACHABLE_MS;
+    const bool was_unreachable = leader_watch_is_unreachable(w);
     const bool probe_answered = take_probe_result(w);
     const bool answered = progress == FETCH_ANSWERED || (probe_answered && progress != FETCH_FAILING);
     /* While this loop didn't run, its requests may have timed out before they were even sent. */
@@ -80,7 +85,7 @@ bool leader_watch_check(struct leader_watch *w, enum fetch_progress progress, in
         w->silent_ms = 0;
     else
         w->silent_ms += LEADER_CHECK_MS;
-    observe(w, w->silent_ms >= wait_ms + UNREACHABLE_MS);
+    observe(w, leader_watch_is_unreachable(w));
     needs_probe = w->silent_ms > wait_ms && progress != FETCH_FAILING && !w->probing;
     if (needs_probe && shared_probes_begin(w->owner->node->shared_probes, w->leader, now_ms(w)))
         send_probe(w, probes);

@@ -44,6 +44,8 @@ struct leader_watch { /* only leader_watch.c uses the fields */
 void leader_watch_init(struct leader_watch *w, struct serving_loop *owner, int32_t leader);
 /* Returns true while leader_watch_check() must be called even if nothing is fetched from the leader. */
 bool leader_watch_is_active(const struct leader_watch *w);
+/* Returns true if the last check has found the leader unreachable. The report of that problem lasts longer. */
+bool leader_watch_is_unreachable(const struct leader_watch *w);
 /* Decides from `progress` whether the leader is reachable, and sends a probe (an ApiVersions request) to the
  * leader on the channel `probes` if needed. Call it every LEADER_CHECK_MS; `late_ms` says how overdue this call is. The channel must be `transient`
  * (channel.h), so that each probe uses a new connection. Returns true if the leader responds again after it

@@ -218,6 +218,32 @@ TEST(sick_node, an_unreachable_leader_hands_over_for_good)
     three_nodes_drop(&w.nodes);
 }
 
+static bool has_other_leader(void *arg)
+{
+    const struct world *w = arg;
+
+    return partition(w)->leader != w->sick + 1;
+}
+
+/* An unreachable leader stays in the ISR if min.insync.replicas needs it. Its successor still begins without waiting for a handover. */
+TEST(sick_node, an_unreachable_leader_in_the_isr_is_not_awaited)
+{
+    struct world w;
+
+    world_init(&w, ROLES[0]);
+    three_nodes_set(&w.nodes, SETTING_MIN_ISR, "3");
+    sim_partition_port(w.nodes.sim, w.sick + 1, N, WEIR_NODE_PORT);
+    CHECK(sim_run(w.nodes.sim, has_other_leader, &w, CUT_MS * NS_PER_MS));
+    CHECK(is_sick_node_in_isr(&w));
+    const int successor = partition(&w)->leader - 1;
+
+    three_nodes_run(&w.nodes, 20);
+    three_nodes_send(&w.nodes, successor, three_nodes_produce_in(&w.nodes, successor, w.topic, 0, 1, 1));
+    CHECK(sim_run(w.nodes.sim, three_nodes_has_response, &w.nodes.responded[successor], 100 * NS_PER_MS));
+    CHECK_EQ(three_nodes_produce_error(&w.nodes, successor), E_OK);
+    three_nodes_drop(&w.nodes);
+}
+
 /* Gives the sick node's serving loops that much work, and waits for a further 20 s. */
 static void keep_busy(struct world *w, int seconds)
 {

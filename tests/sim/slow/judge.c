@@ -5,6 +5,7 @@ enum {
     ALONE_AFTER_MS = 5000,  /* a leader that has woken goes on without a controller after this time */
     HANDOVER_WAIT_MS = 900, /* a leader waits at least this long for its followers */
     BUSY_MS = 400,          /* so much work may keep a replica from a handover's wait */
+    RETRANSMIT_MS = 200,    /* what TCP adds at least for a segment that a full queue has dropped */
     QUIET_MS = 10000        /* longer than the timeouts that could begin another round of changes */
 };
 static const int64_t NEVER = SIM_FOREVER;
@@ -433,7 +434,9 @@ static struct sim_range handover_time(const struct judge *j, const struct term *
 static int64_t catch_up_ns(const struct judge *j, const struct term *t, int node)
 {
     const struct slowness *slow = &j->w->of_node[node];
-    const int64_t queue_ns = j->w->ballast_bytes > 0 ? slow->link.queue_ns : slow->link.standing_ns;
+    const bool may_drop = j->w->ballast_bytes > 0 && slow->link.bytes_per_s > 0;
+    const int64_t queue_ns =
+        may_drop ? slow->link.queue_ns + RETRANSMIT_MS * NS_PER_MS : slow->link.standing_ns;
     const bool is_leader_new = t->until_ns - t->from_ns < 4 * slow_judge_step_ns(j->w);
     const bool is_controller_new =
         overlaps_any(j->vacancies.v, j->vacancies.n, handover_time(j, t).min, t->until_ns);
@@ -441,22 +444,25 @@ static int64_t catch_up_ns(const struct judge *j, const struct term *t, int node
     return 4 * queue_ns + 4 * slow->sync_ns * (j->w->is_durable + (is_leader_new || is_controller_new));
 }
 
-static bool could_catch_up(const struct judge *j, const struct term *t, int node)
+static bool lets_followers_catch_up(const struct judge *j, const struct term *t, int node)
 {
     const struct sim_range time = handover_time(j, t);
     const struct watched_node *n = &j->nodes[node];
     const struct absence *a = find_absence(j, node, time.min, time.max);
     const bool is_stopping_leader = a && a->kind == ABSENCE_STOP && node == t->leader;
 
-    if ((a && !is_stopping_leader) || overlaps_any(n->busy.v, n->busy.n, time.min, time.max))
+    if (a && !is_stopping_leader) /* the replicas may wait for that node, or fetch their metadata from it */
         return false;
-    return catch_up_ns(j, t, node) < HANDOVER_WAIT_MS * NS_PER_MS;
+    if (!(t->isr & NODE_BIT(node)))
+        return true;
+    return !overlaps_any(n->busy.v, n->busy.n, time.min, time.max) &&
+           catch_up_ns(j, t, node) < HANDOVER_WAIT_MS * NS_PER_MS;
 }
 
 static bool was_handed_over_in_time(const struct judge *j, const struct term *t)
 {
     for (int node = 1; node <= j->w->n; node++)
-        if (t->isr & NODE_BIT(node) && !could_catch_up(j, t, node))
+        if (!lets_followers_catch_up(j, t, node))
             return false;
     return t->end == TERM_HANDED_OVER;
 }

@@ -10,7 +10,7 @@
  *       awake for 5 s, at some time without an active controller.
  *    b. A planned handover loses no record. It also stores no record without acknowledging it, because a producer would send that record
  *       again. The exception is a handover whose followers can't catch up within about a second: their disks or links are too slow
- *       for that, or a member of the ISR is down, stalled, or busy with a change of the metadata.
+ *       for that, a member of the ISR is busy with a change of the metadata, or another node is down or stalled.
  *    c. Otherwise a record is lost only with a leader that was killed, or that the controller has replaced as unhealthy. */
 #pragma once
 #include "world.h"

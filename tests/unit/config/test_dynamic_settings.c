@@ -356,6 +356,7 @@ static const struct work {
     {"C_restore_", NULL, ask_for_restore, NULL},
     {"_alter_log_dirs_", add_directory, move_to_other_directory, NULL},
     {"_throttled_rate", replicate, move_away_and_back, NULL},
+    {"C_num_replica_fetchers", replicate, move_away_and_back, NULL},
     {"_leader_election_", replicate, move_away_and_back, NULL},
     {"_min_insync_", replicate, produce, "min.insync.replicas=2"},
     {"_gzip_", NULL, produce, "compression.type=gzip"},

@@ -11,8 +11,9 @@ enum {
     CHECK_MS = 500,
     /* A follower reports its leader after 3 s of silence. The controller must know sooner that the leader is only busy. */
     BUSY_AFTER_MS = 1000,
-    /* The follower then holds that report for a while. The leader's excuse has to last longer. */
-    BUSY_HOLD_MS = PROBLEM_HOLD_MAX_MS + 10000,
+    /* The follower holds that report for a time that grows with each relapse (health_problem.h). The leader's excuse grows in the
+     * same way, and lasts this much longer. So after a single silence, a real cut counts before the leader has shrunk its ISRs. */
+    BUSY_MARGIN_MS = 10000,
     /* A loop that is silent for this many timeouts counts as blocked, even though the disks respond. */
     BUSY_TIMEOUTS_MAX = 10,
     /* A directory with less room at the start would refuse a batch of the default max.message.bytes. */
@@ -74,7 +75,8 @@ struct dir_watch {
     struct msg ping_call; /* returns when every serving loop has run */
     struct timed_call ping;
     struct health_problem blocked;
-    int64_t busy_until_ms; /* 0: the broker isn't reported as busy */
+    struct health_problem silence; /* of the serving loops */
+    int64_t busy_until_ms;         /* 0: the broker isn't reported as busy */
     struct watched_journal journal;
     struct msg *stopped; /* the call of dir_watch_stop() */
     int n_calls;         /* pings and probes in progress */
@@ -284,8 +286,9 @@ static void observe_busy(struct dir_watch *w, bool symptom)
     const int64_t now_ms = loop_now(w->loop) / NS_PER_MS;
     const bool was_busy = w->busy_until_ms > 0;
 
-    if (symptom)
-        w->busy_until_ms = now_ms + BUSY_HOLD_MS;
+    (void)health_problem_observe(&w->silence, symptom, now_ms);
+    if (w->silence.present)
+        w->busy_until_ms = now_ms + BUSY_MARGIN_MS;
     if (now_ms >= w->busy_until_ms || w->blocked.present)
         w->busy_until_ms = 0;
     if (was_busy != (w->busy_until_ms > 0))

@@ -267,6 +267,20 @@ TEST(sick_node, a_busy_leader_keeps_its_partitions)
     three_nodes_drop(&w.nodes);
 }
 
+/* One busy moment is no excuse for long: a leader that is cut off right afterwards hands over while it still has an ISR. */
+TEST(sick_node, a_leader_that_was_busy_gives_way_when_cut_off)
+{
+    struct world w;
+
+    world_init(&w, ROLES[0]);
+    sim_processor(w.nodes.sim, w.sick + 1, 1);
+    sim_processor_add_work(w.nodes.sim, w.sick + 1, 2 * NS_PER_S);
+    three_nodes_run(&w.nodes, 3000);
+    sim_partition_port(w.nodes.sim, w.sick + 1, N, WEIR_NODE_PORT);
+    CHECK(sim_run(w.nodes.sim, has_other_leader, &w, 20 * NS_PER_S));
+    three_nodes_drop(&w.nodes);
+}
+
 /* A write of the epoch journal that only waits for a busy serving loop doesn't count as stuck. */
 TEST(sick_node, a_busy_loop_blocks_no_epoch_journal)
 {

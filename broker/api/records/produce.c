@@ -95,7 +95,7 @@ static void verifications_prepare(struct request *r, struct scatter *sc);
 static void verification_add(struct produce *s, struct transaction_check *c);
 static void count_down_appends(struct shard *shard);
 static void await_flush(struct shard *shard);
-static void await_replicas(struct shard *shard);
+static void await_replicas(struct shard *shard, struct produce_part *part, struct partition *p);
 static void respond_to_produce(struct scatter *sc);
 
 /* Clients of transaction.version 2 leave it to the broker to add partitions to their transactions. */
@@ -340,6 +340,8 @@ static void part_append(struct shard *shard, struct produce_part *part)
     part->out->base_offset = a.base_offset;
     part->out->log_append_time_ms = part->batch.rules.append_time ? a.max_timestamp : -1;
     part->out->log_start_offset = partition_start(p);
+    if (!part->must_flush)
+        await_replicas(shard, part, p);
 }
 
 static void verify_or_append_part(struct shard *shard, struct scatter_item *it)
@@ -382,7 +384,7 @@ static void count_down_appends(struct shard *shard)
     if (state->must_flush)
         await_flush(shard);
     else
-        await_replicas(shard);
+        shard_await_remote(shard);
 }
 
 /* ---- 4. wait for the flush ---- */
@@ -413,14 +415,16 @@ static void on_shard_flushed(struct msg *call)
         struct produce_part *part = container_of(it, struct produce_part, item);
         struct partition *p;
 
-        if (it->err || !part->must_flush)
+        if (!part->must_flush)
             continue;
         p = partition_find_loaded(shard->owner->partitions, &it->id);
         it->err = check_not_overwritten(p, part);
         if (!it->err && partition_synced(p) <= part->last_offset)
             it->err = E_KAFKA_STORAGE_ERROR;
+        if (!it->err)
+            await_replicas(shard, part, p);
     }
-    await_replicas(shard);
+    shard_await_remote(shard);
 }
 
 static void await_flush(struct shard *shard)
@@ -451,33 +455,27 @@ static void on_part_replicated(struct hw_wait *w, enum err err)
     shard_release(part->shard);
 }
 
-/* Each batch that waits holds the shard. The last release returns it to the request's loop. */
-static void await_replicas(struct shard *shard)
+/* A batch begins to wait as soon as it is appended, or flushed if that is due. So its result doesn't depend on what happens
+ * to the partition while the shard's other batches are appended. Each batch that waits holds the shard, and the last
+ * release returns the shard to the request's loop. */
+static void await_replicas(struct shard *shard, struct produce_part *part, struct partition *p)
 {
     struct partitions *ps = shard->owner->partitions;
     const struct produce *s = shard->scatter->state;
 
-    for (struct scatter_item *it = shard->first; it && s->acks != 0; it = it->next) {
-        struct produce_part *part = container_of(it, struct produce_part, item);
-        struct partition *p = partition_find_loaded(ps, &it->id);
-
-        if (!it->err)
-            it->err = check_not_overwritten(p, part);
-        if (it->err || is_committed(p, part))
-            continue;
-        if (s->acks == 1 && partition_may_acknowledge_alone(p))
-            continue;
-        shard_hold(shard);
-        part->shard = shard;
-        part->hw.last_offset = part->last_offset;
-        part->hw.deadline = loop_now(shard->owner->loop) + s->timeout_ms * NS_PER_MS;
-        part->hw.done = on_part_replicated;
-        if (s->acks == 1)
-            partition_wait_for_lease(ps, p, &part->hw);
-        else
-            partition_wait_for_hw(ps, p, &part->hw);
-    }
-    shard_await_remote(shard);
+    if (s->acks == 0 || is_committed(p, part))
+        return;
+    if (s->acks == 1 && partition_may_acknowledge_alone(p))
+        return;
+    shard_hold(shard);
+    part->shard = shard;
+    part->hw.last_offset = part->last_offset;
+    part->hw.deadline = loop_now(shard->owner->loop) + s->timeout_ms * NS_PER_MS;
+    part->hw.done = on_part_replicated;
+    if (s->acks == 1)
+        partition_wait_for_lease(ps, p, &part->hw);
+    else
+        partition_wait_for_hw(ps, p, &part->hw);
 }
 
 /* ---- 6. back on the request's loop: respond ---- */

@@ -6,8 +6,8 @@
  * 1. The old leader refuses further records. Its followers, the new leader among them, go on fetching from it.
  * 2. When the followers have all records, the old leader responds to the producers that wait. It then applies
  *    the metadata, and so refuses the followers' next fetches.
- * 3. A follower whose fetch is refused applies the metadata too. Until then, the new leader holds the requests
- *    of producers that have already come to it.
+ * 3. A follower whose fetch is refused applies the metadata too. Meanwhile, the new leader briefly holds the
+ *    requests of producers that have already come to it.
  *
  * A replica may learn of any change late, so this delay needs no rule in replication.h and no help from the
  * controller. It is the same for a controlled shutdown, a preferred election and a reassignment. And the old
@@ -23,6 +23,9 @@ enum {
     /* How long a follower waits for the old leader. That leader may get the metadata a second later than the
      * follower, if its disk is slow. */
     FOLLOWER_WAIT_MS = 2 * LEADER_WAIT_MS,
+    /* How long the new leader holds producers. A held request delays the producer's other partitions too, so a
+     * longer wait would cost more than a refusal, after which producers back off for 100 ms. */
+    HOLD_PRODUCERS_MS = 100,
     /* A handover takes a few round trips, so a short timer can serve all events that end one. */
     CHECK_MS = 2
 };
@@ -119,6 +122,10 @@ bool handover_holds_producers(const struct partition *p)
     const struct image_partition *ip;
 
     if (p->handover.state != HANDOVER_WAITING || p->rep.role != ROLE_FOLLOWER)
+        return false;
+    const int64_t began = p->handover.deadline - FOLLOWER_WAIT_MS * NS_PER_MS;
+
+    if (loop_now(p->all->owner->loop) - began >= HOLD_PRODUCERS_MS * NS_PER_MS)
         return false;
     ip = partition_in_image(p->all, p);
     return ip && ip->leader == p->rep.self;

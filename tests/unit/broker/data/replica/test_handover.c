@@ -136,9 +136,9 @@ TEST_EACH(handover, the_wait_is_bounded, CHANGES)
     begin(&w);
     write_ahead_of_follower(&w, row->acks);
     row->begin(&w);
-    three_nodes_run(&w.nodes, LAG_MS);
+    three_nodes_run(&w.nodes, 2050);
     send_record(&w, NEW, 1);
-    check_next_offset(&w, 2000, 1);
+    check_next_offset(&w, 50, 1);
     check_response(&w, PRODUCER, 0, row->acks == 1 ? E_OK : E_NOT_LEADER_OR_FOLLOWER);
     end(&w);
 }
@@ -151,13 +151,26 @@ TEST(handover, records_wait_at_the_new_leader)
     begin(&w);
     write_ahead_of_follower(&w, 1);
     elect_preferred_leader(&w);
-    three_nodes_run(&w.nodes, 50);
+    three_nodes_run(&w.nodes, 10);
     send_record(&w, OLD, 1);
     check_response(&w, OLD, 50, E_NOT_LEADER_OR_FOLLOWER);
     send_record(&w, NEW, 1);
-    three_nodes_run(&w.nodes, LAG_MS);
+    three_nodes_run(&w.nodes, 30);
     hold_replication(&w, false);
     check_next_offset(&w, 100, 3);
+    end(&w);
+}
+
+/* If the handover takes long, the new leader refuses records, because a held request holds up its producer's other partitions. */
+TEST(handover, records_do_not_wait_for_long)
+{
+    struct world w;
+
+    begin(&w);
+    write_ahead_of_follower(&w, 1);
+    elect_preferred_leader(&w);
+    send_record(&w, NEW, 1);
+    check_response(&w, NEW, 150, E_NOT_LEADER_OR_FOLLOWER);
     end(&w);
 }
 
@@ -174,8 +187,9 @@ TEST(handover, the_old_leader_may_learn_of_it_late)
     send_record(&w, PRODUCER, 1);
     check_response(&w, PRODUCER, 50, E_OK);
     sim_partition_port(w.nodes.sim, OLD_ID, N, 0);
+    three_nodes_run(&w.nodes, LAG_MS);
     send_record(&w, NEW, 1);
-    check_next_offset(&w, 300, 2);
+    check_next_offset(&w, 50, 2);
     end(&w);
 }
 
